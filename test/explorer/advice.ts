@@ -10,6 +10,8 @@ import { Violation, type HostState } from './state.ts';
 
 /** The sentence around these commands says on which host to run them. */
 const forOtherHost = /^(leave|join|init|invite|lease yield(?! --undo))\b/;
+/** A data change offers these to an operator who wants the data at its new place. */
+const carriesData = /^(project stop|storage copy) /;
 /** How long a database may take to start after the command that was meant to start it. */
 const startMsMax = 30_000;
 /** How many causes of one outage are dealt with in turn. */
@@ -20,10 +22,20 @@ export function suggestedCommands(text: string, host: string): readonly string[]
   const lines = [...text.matchAll(/`trellis ([^`]+)`/g)].map(([, line = '']) =>
     line.replace(/(--host|--on) HOST/, `$1 ${host}`),
   );
-  return lines.filter((line) => isComplete(line) && !forOtherHost.test(line)).map(confirmed);
+  const isOptional = (line: string): boolean =>
+    line.includes(' --with-data') ||
+    (text.includes('`trellis storage copy ') && carriesData.test(line));
+  return lines
+    .filter((line) => isComplete(line) && !forOtherHost.test(line) && !isOptional(line))
+    .map(confirmed);
+}
+
+function isConfirmation(line: string): boolean {
+  return /^project deployments .* --confirm\b/.test(line);
 }
 
 function isComplete(line: string): boolean {
+  if (isConfirmation(line)) return true;
   const definition = definitionOf(line);
   if (definition === undefined || !('isMutation' in definition && definition.isMutation))
     return false;
@@ -63,7 +75,7 @@ export async function checkAdvice(
   )) {
     const definition = definitionOf(line);
     if (definition === undefined) throw fail(line, 'there is no such command');
-    const isQuery = 'isMutation' in definition && !definition.isMutation;
+    const isQuery = 'isMutation' in definition && !definition.isMutation && !isConfirmation(line);
     // Simulated machines have no logs, and little for `doctor` to probe.
     if (!isQuery || / [A-Z]+( |$)|^(logs|doctor) /.test(line)) continue;
     // Another finding says how to bring that host back.

@@ -1,5 +1,7 @@
 /** A client outside the cluster. It probes one project's database through every host, writes to it, and checks each reply. */
 import type { Cluster, Reply } from './cluster.ts';
+import { DataIdentity } from './data-identity.ts';
+import { dataOf } from './edits.ts';
 import type { Project } from './projects.ts';
 import { Secret } from './secrets.ts';
 import { Violation, type State } from './state.ts';
@@ -10,6 +12,7 @@ const probeEveryMs = 250;
 export class Client {
   readonly project: Project;
   readonly writes: Writes;
+  readonly identity: DataIdentity;
   readonly secret: Secret;
   /** The first failed check. */
   violation: Violation | null = null;
@@ -33,7 +36,9 @@ export class Client {
     this.#state = state;
     this.project = project;
     this.secret = new Secret(project.name);
+    this.identity = new DataIdentity(project);
     this.writes = new Writes(project.name);
+    this.writes.data = this.identity.data?.id ?? null;
   }
 
   start(): void {
@@ -58,7 +63,10 @@ export class Client {
     const { acknowledged } = this.writes.counts;
     const members = this.#state.members(this.#state.envOf(this.project)).filter(({ isOn }) => isOn);
     const found = await Promise.all(members.map(({ name }) => this.#request(name, isWrite)));
-    const hosts = [...new Set(found.filter((host) => host !== null))];
+    const replies = found.filter((reply) => reply !== null);
+    // A database without data may run twice.
+    const writers = replies.filter(({ edits = [] }) => dataOf(this.project, edits) !== null);
+    const hosts = [...new Set(writers.map(({ host }) => host))];
     // Real requests take time, so a handover can fall between two of the same round.
     if (hosts.length > 1 && this.#hadTwoWriters)
       this.violation ??= new Violation(
@@ -66,7 +74,7 @@ export class Client {
         `${this.project.name} runs on ${hosts.join(' and ')}`,
       );
     this.#hadTwoWriters = hosts.length > 1;
-    const [host] = hosts;
+    const host = replies[0]?.host;
     this.isServed = host !== undefined;
     if (this.isServed) this.servedMs = this.#cluster.nowMs();
     if (host === undefined || host !== this.#state.primaries.get(this.project))
@@ -75,14 +83,15 @@ export class Client {
     return this.writes.counts.acknowledged > acknowledged;
   }
 
-  /** Returns the host that responded, or null. */
-  async #request(through: string, isWrite: boolean): Promise<string | null> {
+  async #request(through: string, isWrite: boolean): Promise<Reply | null> {
     const id = isWrite ? `${this.project.name}-${++this.#count}` : null;
     const sentMs = this.#cluster.nowMs();
     const reply = await this.#cluster.request(through, this.project, id);
     if (reply === null) return null;
     this.lastReply = reply;
     try {
+      this.identity.follow(reply.edits ?? []);
+      this.writes.data = this.identity.data?.id ?? null;
       this.writes.checkReply(reply, sentMs);
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
@@ -91,8 +100,9 @@ export class Client {
     if (id !== null && reply.writes.includes(id)) {
       const atMs = this.#cluster.nowMs();
       this.writes.acknowledge({ id, host: reply.host, atMs });
+      this.identity.noteWrite(atMs);
       this.history.push({ id, atMs, wallMs: this.#cluster.wallMs?.() ?? Date.now() });
     }
-    return reply.host;
+    return reply;
   }
 }

@@ -1,4 +1,5 @@
 /** What the explorer needs from simulated or real hosts. Hosts are named h1, h2 and so on, and begin powered off. */
+import type { Edit } from './edits.ts';
 import type { Project } from './projects.ts';
 import type { HostAction } from './steps.ts';
 
@@ -22,6 +23,8 @@ export interface Reply {
   readonly writes: readonly string[];
   /** The content of the instance's secret. Only simulated databases report it. */
   readonly password?: string | undefined;
+  /** The edits of the instance's files and image. Only simulated databases have any. */
+  readonly edits?: readonly Edit[];
 }
 
 export interface Disk {
@@ -50,7 +53,13 @@ export interface Cluster {
   /** Runs a shell script. Only real hosts can do that. */
   shell?(host: string, script: string): Promise<CommandResult>;
   /** Moves the tag of the projects' image to a new build. It needs the extra `registry`. */
-  publishImage(): Promise<void>;
+  publishImage(edits?: readonly Edit[]): Promise<void>;
+  /** Adds a commit with these files of `shop` to its repository. Only simulated hosts have one. */
+  pushCommit?(files: Readonly<Record<string, string>>): void;
+  /** Returns the host that deploys from Git and updates images, as the first of these hosts sees it. Only simulated hosts can tell. */
+  deployer?(
+    hosts: readonly string[],
+  ): Promise<{ readonly name: string; readonly isAskingRegistry: boolean } | null>;
   writeFile(host: string, path: string, text: string): void;
   act(host: string, action: HostAction): Promise<void>;
   /** Cuts these hosts off from the others, but not from the client. An empty list heals the network. */

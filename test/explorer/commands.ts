@@ -120,6 +120,42 @@ export const secretCommands: Group = {
   'secret rm': { weight: 1, args: ofSecret },
 };
 
+/** The commands of the seeds that deploy other versions, apart from those that deploy them. */
+export const deploymentCommands: Group = {
+  'project rollback': {
+    weight: 6,
+    args: ({ project, pick }) =>
+      `${project} ${pick('', '--with-data', '--before 2', '--to FIRST')}`,
+  },
+  'project deployments': { weight: 1, args: ({ project }) => `${project} --confirm` },
+  'storage copy': {
+    weight: 1,
+    before: {
+      kind: 'command',
+      host: 'any',
+      line: 'project stop shop --wait --yes',
+      isBackground: false,
+    },
+    args: ({ project }) => `${project} volumes/data volumes/records`,
+  },
+};
+
+/** `backup schedule` stands for the web UI's form. */
+export const settingCommands: Group = {
+  'project set-variables': { weight: 1, args: ({ pick }) => `shop STORED=${pick('one', 'two')}` },
+  'backup schedule': { weight: 1, args: ({ pick }) => `shop ${pick(3, 4)}` },
+};
+
+const gitCommands: Group = {
+  'git add': { weight: 1, args: () => gitArgs },
+  'git sync': { weight: 4, args: ({ pick }) => `shop --no-wait ${pick('', '--overwrite')}` },
+  'git pause': { weight: 1, args: () => 'shop' },
+  'git resume': { weight: 2, args: () => 'shop --no-wait' },
+  'git webhook': { weight: 1, args: () => 'shop' },
+  'git rm': { weight: 1, args: () => 'shop' },
+  'token rm': { weight: 1, args: () => 'git-prod-shop' },
+};
+
 /** The commands for each extra of a cluster. */
 export const extraCommands: Readonly<Record<Extra, Group>> = {
   backups: {
@@ -153,15 +189,8 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     'volume rm': { weight: 2, args: () => `NOTES --host ${rentedHost}` },
     'capacity authorize': { weight: 1, args: ({ pick }) => pick('', '--revoke') },
   },
-  git: {
-    'git add': { weight: 1, args: () => gitArgs },
-    'git sync': { weight: 4, args: ({ pick }) => `shop --no-wait ${pick('', '--overwrite')}` },
-    'git pause': { weight: 1, args: () => 'shop' },
-    'git resume': { weight: 2, args: () => 'shop --no-wait' },
-    'git webhook': { weight: 1, args: () => 'shop' },
-    'git rm': { weight: 1, args: () => 'shop' },
-    'token rm': { weight: 1, args: () => 'git-prod-shop' },
-  },
+  git: gitCommands,
+  pushes: gitCommands,
   token: {
     apply: {
       weight: 4,
@@ -178,8 +207,12 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     'token rm': { weight: 2, args: () => 'ci' },
   },
   registry: {
-    'image update': { weight: 4, before: { kind: 'publish image' }, args: ofUpdate },
-    'image auto-update': { weight: 2, before: { kind: 'publish image' }, args: ofUpdate },
+    'image update': { weight: 4, before: { kind: 'publish image', edits: [] }, args: ofUpdate },
+    'image auto-update': {
+      weight: 2,
+      before: { kind: 'publish image', edits: [] },
+      args: ofUpdate,
+    },
     'project rollback': otherCommands['project rollback']!,
   },
   adopted: {
@@ -204,6 +237,7 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
 
 export const generated: Group = Object.fromEntries(
   [
+    deploymentCommands,
     ...Object.values(extraCommands),
     secretCommands,
     snapshotCommands,

@@ -68,10 +68,6 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
   ['It only opens a connection, and runs until it is interrupted', ['forward']],
   ['It starts a scratch project on a copy of quarantined data', ['storage clone']],
   ['It compares files with real programs, and nothing here damages a replica', ['storage verify']],
-  [
-    'It changes only directories that no running service mounts; `simulated-sequences.txt` carries a database over with it',
-    ['storage copy'],
-  ],
   ['It needs a second disk, which simulated hosts lack', ['storage move']],
   [
     'It applies only to services or storage without a lease, and every generated project has one',

@@ -2,12 +2,15 @@
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { adopt } from './adoption.ts';
 import type { Cluster, CommandResult } from './cluster.ts';
+import { checkDeployments, cutDeployer } from './deployments.ts';
 import { act, healAll, isolate, powerOff } from './faults.ts';
 import { outputOf } from './operator.ts';
+import { workloads } from './projects.ts';
 import { checkProtection } from './protection.ts';
 import { checkRecovery } from './recovery.ts';
 import { mayRun, runCommand } from './run-command.ts';
 import { Run } from './run.ts';
+import { checkSettings } from './settings.ts';
 import {
   hostsOf,
   isAdopted,
@@ -27,6 +30,7 @@ import {
   type StepSource,
 } from './steps.ts';
 import { checkStatus } from './truth.ts';
+import { editFiles, publishImage, pushCommit } from './versions.ts';
 import { checkWitness } from './witness.ts';
 
 export interface Exploration {
@@ -60,7 +64,10 @@ export async function explore(
       if (run.state.isWriting) await Promise.all(run.clients.map((client) => client.probe(true)));
       if (!(await runStep(run, step))) {
         if ('expected' in step) throw new Violation('Outcome', `\`${step.line}\` could not run`);
-        steps.pop();
+        if (step.kind === 'cut deployer' && step.isRequired === true)
+          throw new Violation('Outcome', `no deployment was ${step.phase}`);
+        // The time that it has waited is part of the run.
+        if (step.kind !== 'cut deployer') steps.pop();
       }
       run.throwIfFailed();
       await run.checkDisks();
@@ -68,6 +75,8 @@ export async function explore(
     await Promise.all(run.background);
     const commands = steps.filter((step) => step.kind === 'command');
     await checkRecovery(run, commands);
+    await checkDeployments(run);
+    await checkSettings(run);
     await checkWitness(run, commands);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
@@ -90,14 +99,19 @@ export function formatFailure(name: string, { violation, sequence }: Exploration
 /** Creates the cluster, and waits until every project has its first write on all of its hosts. */
 export async function deploy(run: Run): Promise<void> {
   const { operator, state } = run;
-  const unavailable = state.canJump ? realExtras : simulatedExtras;
-  const missing = unavailable.find((one) => state.setup.extras.includes(one));
+  const unavailable = state.canJump ? realExtras : [...simulatedExtras, 'pushes', ...workloads];
+  const wanted: readonly string[] = [
+    ...state.setup.extras,
+    ...state.setup.projects.flatMap((one) => one.features),
+  ];
+  const missing = unavailable.find((one) => wanted.includes(one));
   if (missing !== undefined)
     throw new Violation(
       'Setup',
-      `only ${state.canJump ? 'real' : 'simulated'} hosts have the extra ${missing}`,
+      `only ${state.canJump ? 'real' : 'simulated'} hosts have ${missing}`,
     );
   if (state.setup.extras.includes('registry')) await run.cluster.publishImage();
+  pushCommit(run, []);
   await operator.createCluster();
   for (const client of run.clients)
     if (isAdopted(state.setup, client.project)) await adopt(run, client);
@@ -138,11 +152,10 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
   }
   if (step.kind === 'check status') return await checkStatus(run).then(() => true);
   if (step.kind === 'check protection') return await checkProtection(run).then(() => true);
-  if (step.kind === 'publish image') {
-    const hasRegistry = state.setup.extras.includes('registry');
-    if (hasRegistry) await cluster.publishImage();
-    return hasRegistry;
-  }
+  state.hasOtherVersions ||= 'edits' in step;
+  if (step.kind === 'publish image') return await publishImage(run, step.edits);
+  if (step.kind === 'edit') return editFiles(run, run.clients[0]!, step.edits);
+  if (step.kind === 'push') return pushCommit(run, step.edits);
   if (step.kind === 'slow down') {
     state.writeEveryMs = slowWriteEveryMs;
     cluster.slowDown?.();
@@ -162,6 +175,7 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
       if (host === undefined) return false;
       return step.kind === 'host' ? await act(run, host, step.action) : await join(run, step.host);
     }
+    if (step.kind === 'cut deployer') return await cutDeployer(run, step.phase);
     if (step.kind === 'isolate')
       await isolate(
         run,
@@ -182,7 +196,7 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
 }
 
 async function runCommandStep(run: Run, step: CommandStep): Promise<boolean> {
-  const host = run.state.host(step.host);
+  const host = step.host === 'any' ? run.state.usable('prod')[0] : run.state.host(step.host);
   if (host === undefined || !mayRun(run, host, step.line)) return false;
   // Two members that leave at the same time could be the last two.
   if (/^(leave|host remove)\b/.test(step.line) && run.background.size > 0) return false;

@@ -18,7 +18,8 @@ export const gitArgs = 'shop https://git.invalid/shop.git --interval 10s --no-wa
 
 export const tokenArgs = 'ci --project shop';
 
-const grant = 'project grant shop --port 8090,8190 --network shared --image 127.0.0.1:5000/writer';
+const grant =
+  'project grant shop --port 8090,8190 --network shared --image 127.0.0.1:5000/writer,127.0.0.1:5000/volume-writer';
 
 /** The daemon of the broken release exits at once, and the forged one has a wrong signature. */
 export const releases = { installed: '9.0.0', forged: '9.0.1', broken: '9.0.2', latest: '9.1.0' };
@@ -26,21 +27,26 @@ export const releases = { installed: '9.0.0', forged: '9.0.1', broken: '9.0.2', 
 /** It declares a volume, and writes a file to it when it starts. */
 export const notesImage = '127.0.0.1:5000/notes';
 
+const repository: Preparation = {
+  files: {
+    '/root/backup-password': 'the first password',
+    '/root/s3.env': 'AWS_ACCESS_KEY_ID=explorer\nAWS_SECRET_ACCESS_KEY=simulated',
+  },
+  commands: [
+    'secret put backup-password /root/backup-password',
+    'secret put backup-s3 /root/s3.env',
+    `repository add ${repositoryArgs}`,
+  ],
+};
+
 const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
   backups: () => ({
-    files: {
-      '/root/backup-password': 'the first password',
-      '/root/s3.env': 'AWS_ACCESS_KEY_ID=explorer\nAWS_SECRET_ACCESS_KEY=simulated',
-    },
-    commands: [
-      'secret put backup-password /root/backup-password',
-      'secret put backup-s3 /root/s3.env',
-      `repository add ${repositoryArgs}`,
-    ],
+    ...repository,
     settings: { backup: { repository: 'offsite', schedule: '30 * * * *', keep: { last: 2 } } },
   }),
   upgrade: () => ({}),
   git: () => ({ laterCommands: [grant, `git add ${gitArgs}`] }),
+  pushes: () => ({ ...repository, laterCommands: [grant, `git add ${gitArgs}`] }),
   token: () => ({
     files: {
       '/root/shop/build-1.yaml': 'services: { db: { environment: { BUILD: one } } }',

@@ -4,15 +4,18 @@
  */
 import { SimRandom } from '../sim/sim-random.ts';
 import {
+  deploymentCommands,
   extraCommands,
   generated,
   hostCommands,
   otherCommands,
   secretCommands,
   serviceCommands,
+  settingCommands,
   snapshotCommands,
   type Group,
 } from './commands.ts';
+import { chooseWorkload, deployVersion, isDeploymentSeed } from './deployment-steps.ts';
 import { isPossible } from './faults.ts';
 import { features, type Feature, type Project } from './projects.ts';
 import { commonExtras, realExtras, simulatedExtras, type Extra, type Setup } from './setup.ts';
@@ -44,6 +47,16 @@ const attemptsMax = 50;
 const pauseSeconds = [0.5, 3, 3, 6, 14];
 /** The seeds up to this one keep their steps, so they have only the simulated extras. */
 const lastFixedSeed = 500;
+/** Seven, so that each meets every ending and both speeds. */
+const deployingExtras = [
+  undefined,
+  'pushes',
+  'registry',
+  undefined,
+  'pushes',
+  undefined,
+  'pushes',
+] as const;
 
 export class Generator {
   readonly setup: Setup;
@@ -62,7 +75,10 @@ export class Generator {
   constructor(seed: number, { isSimulated = false } = {}) {
     const random = new SimRandom(`explorer/${seed}`);
     this.#random = random;
-    const extra = extraOf(seed, isSimulated);
+    const isDeploying = isSimulated && isDeploymentSeed(seed);
+    const extra = isDeploying
+      ? deployingExtras[seed % deployingExtras.length]
+      : extraOf(seed, isSimulated);
     const hasStaging = random.chance(0.08);
     const names =
       hasStaging || random.chance(0.08) ? (['shop', 'blog'] as const) : (['shop'] as const);
@@ -77,7 +93,11 @@ export class Generator {
             own.chance(one === 'shared-network' ? 0.3 : 0.06);
       // Docker Compose refuses to wait for the health of a service without a health check.
       const isAllowed = (one: Feature): boolean => extra !== 'adopted' || one !== 'dependency';
-      return { name, features: features.filter(isChosen).filter(isAllowed) };
+      const chosen = features.filter(isChosen).filter(isAllowed);
+      if (!isDeploying || name !== 'shop') return { name, features: chosen };
+      // A deployment would wait for its site, which simulated hosts do not serve.
+      const kept = chosen.filter((one) => one !== 'site');
+      return { name, features: [...kept, ...chooseWorkload(own)] };
     });
     const picked = random.pick(layouts);
     // A volume needs two pools.
@@ -98,18 +118,20 @@ export class Generator {
     this.#ending = seed > lastFixedSeed ? [settle, { kind: 'check protection' }] : fixedEnding;
     this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
     const [faults, hosts] = [this.#faults(), this.#commands(hostCommands)];
-    const always = [faults, hosts, this.#commands(serviceCommands)];
+    const always = isDeploying
+      ? [faults, ...this.#deployments(extra)]
+      : [faults, hosts, this.#commands(serviceCommands)];
     const sometimes = [faults, hosts, this.#commands(otherCommands)].filter(() =>
       random.chance(0.4),
     );
-    if (extra !== undefined) {
+    if (extra !== undefined && !isDeploying) {
       const own = this.#commands(extraCommands[extra]);
       always.push(own, own);
     }
     if (projects.some((one) => one.features.includes('secret')))
       always.push(this.#commands(secretCommands));
-    if (seed > lastFixedSeed && seed % 4 < 2) always.push(this.#engineFaults());
-    else if (seed > lastFixedSeed) always.push(this.#storageSteps());
+    if (seed > lastFixedSeed && !isDeploying)
+      always.push(seed % 4 < 2 ? this.#engineFaults() : this.#storageSteps());
     // The first scheduled backup.
     if (extra === 'backups')
       this.#queue.push({ kind: 'jump', hours: 1 }, { kind: 'wait', seconds: 6 });
@@ -156,6 +178,24 @@ export class Generator {
       [2, (state) => this.#join(state)],
       [2, (state, project) => this.#replace(state, project)],
       [1, (state, project) => this.#forceVoters(state, project)],
+    ];
+  }
+
+  #deployments(
+    extra: Extra | undefined,
+  ): readonly (readonly (readonly [weight: number, Kind])[])[] {
+    const deploy = [[1, (state) => deployVersion(state, this.#random)]] satisfies [number, Kind][];
+    const others = this.#random.pick([
+      deploymentCommands,
+      deploymentCommands,
+      serviceCommands,
+      extra ? extraCommands[extra] : deploymentCommands,
+    ]);
+    return [
+      deploy,
+      deploy,
+      this.#commands(others),
+      ...(extra === 'pushes' ? [this.#commands(settingCommands)] : []),
     ];
   }
 

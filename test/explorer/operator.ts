@@ -1,15 +1,21 @@
 /** Runs commands as an operator would: logs in when asked to, and creates and joins hosts. */
 import type { Cluster, CommandResult } from './cluster.ts';
 import { preparationOf } from './extras.ts';
-import { composePath, filesOf } from './projects.ts';
+import type { Edit } from './edits.ts';
+import { composePath, filesOf, type Project } from './projects.ts';
 import { hostsOf, isAdopted, isOnVolume, role } from './setup.ts';
 import { Violation, type HostState, type State } from './state.ts';
 
 export const passphrasePath = '/root/passphrase';
 const passphrase = 'vk7qa-m2xdw-9hrtz-c4bne';
 const setupMsMax = 120_000;
-/** The web UI's operation has no command. Steps write it as these words, followed by PROJECT NAME=VALUE ORIGIN. */
-export const setVariables = 'project set-variables';
+/** Two forms of the web UI, as steps write them: with PROJECT NAME=VALUE ORIGIN, and with PROJECT HOUR. */
+export const variableForm = /^project set-variables \S+ \S+ (file|local|secret)\b/;
+export const scheduleForm = 'backup schedule';
+
+export function scheduleAt(hour: string): string {
+  return `0 ${hour} * * *`;
+}
 
 export function outputOf({ stdout, stderr }: CommandResult): string {
   return `${stderr}${stdout}`.trim();
@@ -27,6 +33,10 @@ function variableParams(args: readonly string[]): object {
   const [name, value] = assignment.split('=');
   const variable = { service: `${source}-db`, name, value: value === '' ? null : value, origin };
   return { source, variables: [variable], dryRun: args.includes('--dry-run') };
+}
+
+interface StorageInFile {
+  readonly backup?: { readonly schedule?: string };
 }
 
 export class Operator {
@@ -97,16 +107,20 @@ export class Operator {
     await this.#cluster.act(host.name, 'power on');
     Object.assign(host, { isOn: true, hasDaemon: true });
     const { setup } = this.#state;
-    const { files, settings } = preparationOf(setup);
-    const ofProjects = setup.projects.map((one) =>
-      filesOf(one, {
-        ...(one.name === 'shop' && settings),
-        ...(setup.method === 'rsync' && !isOnVolume(setup, one) && { replication: 'rsync' }),
-      }),
-    );
+    const { files } = preparationOf(setup);
+    const ofProjects = setup.projects.map((one) => this.filesOf(one, this.#state.edits.get(one)));
     const all = [...ofProjects, files, { [passphrasePath]: passphrase }];
     for (const [path, text] of all.flatMap((one) => Object.entries(one)))
       this.#cluster.writeFile(host.name, path, text);
+  }
+
+  filesOf(project: Project, edits?: readonly Edit[]): Readonly<Record<string, string>> {
+    const { setup } = this.#state;
+    const settings = {
+      ...(project.name === 'shop' && preparationOf(setup).settings),
+      ...(setup.method === 'rsync' && !isOnVolume(setup, project) && { replication: 'rsync' }),
+    };
+    return filesOf(project, settings, edits);
   }
 
   async join(host: HostState, through: string, hasRole: boolean): Promise<CommandResult> {
@@ -120,6 +134,14 @@ export class Operator {
 
   async voters(host: string): Promise<readonly string[]> {
     return (await this.query<{ voters: string[] }>(host, 'env show'))?.voters ?? [];
+  }
+
+  /** Returns a project's storage as the web UI reads it. */
+  async storageOf(host: string, source: string): Promise<StorageInFile | undefined> {
+    const { stdout } = await this.#cluster.call(host, 'desired/export', { format: 'json', source });
+    return (JSON.parse(stdout || '{}') as { storage?: Record<string, StorageInFile> }).storage?.[
+      source
+    ];
   }
 
   /** Waits for a condition of the setup. */
@@ -137,6 +159,22 @@ export class Operator {
     if (result.code !== 0) throw new Violation('Setup', `${line} failed: ${outputOf(result)}`);
   }
 
+  async #scheduleBackups(
+    host: string,
+    [, , source = '', hour = '']: readonly string[],
+  ): Promise<CommandResult> {
+    const storage = await this.storageOf(host, source);
+    if (storage === undefined) return { code: 1, stdout: '', stderr: `${source} has no storage` };
+    const fileOf = (own: object): string =>
+      JSON.stringify({ apiVersion: 'trellis/v1', storage: { [source]: own } });
+    const backup = { repository: 'offsite', schedule: scheduleAt(hour) };
+    return await this.#cluster.call(host, 'desired/apply', {
+      source,
+      was: fileOf(storage),
+      text: fileOf({ ...storage, backup }),
+    });
+  }
+
   async #run(host: string, line: string, input = inputOf(line, 0)): Promise<CommandResult> {
     const args = line.replace(' WITH-TOKEN', '').split(' ');
     const token = line.includes(' WITH-TOKEN') ? this.#token : undefined;
@@ -145,7 +183,7 @@ export class Operator {
     if (line.startsWith('volume rm NOTES'))
       args[2] =
         /trellis-[\w.-]+/.exec((await this.#run(host, 'volume ls')).stdout)?.[0] ?? 'unknown';
-    if (line.startsWith('project rollback')) {
+    if (/^project rollback \S+ --to /.test(line)) {
       const all = await this.query<{ version: string }[]>(host, `project versions ${args[2]}`);
       args[4] = all?.at(args[4] === 'FIRST' ? -1 : 1)?.version ?? '0000';
     }
@@ -153,9 +191,11 @@ export class Operator {
     if (this.#state.setup.hasStaging && args.includes('--yes'))
       args.push('--confirm-env', this.#state.host(host)!.env);
     const run = (): Promise<CommandResult> =>
-      line.startsWith(setVariables)
+      variableForm.test(line)
         ? this.#cluster.call(host, 'project/set-variables', variableParams(args), token)
-        : this.#cluster.trellis(host, args, input, token);
+        : line.startsWith(scheduleForm)
+          ? this.#scheduleBackups(host, args)
+          : this.#cluster.trellis(host, args, input, token);
     const result = await run();
     if (result.code === 0 || !outputOf(result).includes('LOGIN_REQUIRED')) return result;
     if (this.#state.host(host)?.hasDaemon !== true) return result;

@@ -1,5 +1,6 @@
 /** The Compose projects that the explorer deploys. Each has a database that appends every write to one file. */
 import { stringify } from 'yaml';
+import { databaseOf, isSpread, volumeOf, type Edit } from './edits.ts';
 
 export const features = [
   'replicas',
@@ -11,7 +12,9 @@ export const features = [
   'shared-network',
   'imported',
 ] as const;
-export type Feature = (typeof features)[number];
+/** The features that only simulated hosts have. The first three replace the named volume of the database. */
+export const workloads = ['writable-file', 'image-volume', 'no-volume', 'migration'] as const;
+export type Feature = (typeof features)[number] | (typeof workloads)[number];
 
 export interface Project {
   readonly name: 'shop' | 'blog';
@@ -20,11 +23,23 @@ export interface Project {
 
 /** With a registry in its name, `apply` does not push the image. Every host has it or pulls it. */
 export const image = '127.0.0.1:5000/writer:1';
+/** It declares `dataPath` as a volume, or `movedDataPath` in a build with the edit `moved-volume`. */
+export const volumeImage = '127.0.0.1:5000/volume-writer:1';
 export const dataPath = '/data';
+export const movedDataPath = '/moved';
 export const firstPassword = 'not a secret';
 export const logName = 'writes';
 /** A file that tells the database on which host it runs. */
 export const hostFile = '/etc/hostname';
+
+const webFeatures: readonly Feature[] = [
+  'replicas',
+  'dependency',
+  'site',
+  'second-volume',
+  'proxy',
+  'migration',
+];
 
 export function portOf({ name }: Project): number {
   return name === 'shop' ? 8090 : 8091;
@@ -35,16 +50,29 @@ export function composePath({ name }: Pick<Project, 'name'>): string {
 }
 
 /** Returns a project's files by their paths. `settings` are added to `x-trellis`. */
-export function filesOf(project: Project, settings: object = {}): Readonly<Record<string, string>> {
+export function filesOf(
+  project: Project,
+  settings: object = {},
+  edits: readonly Edit[] = [],
+): Readonly<Record<string, string>> {
   const { name } = project;
   const has = (feature: Feature): boolean => project.features.includes(feature);
   const common = { image, restart: 'unless-stopped', stop_grace_period: '3s' };
+  const [database, volume] = [databaseOf(edits), volumeOf(project, edits)];
+  const version = edits.length > 0 && { EDITS: edits.join() };
   const db = {
     ...common,
-    environment: { PROJECT: name },
+    ...(has('image-volume') && { image: volumeImage }),
+    ...(isSpread(project, edits) && { 'x-trellis': { spread: true } }),
+    environment: {
+      PROJECT: name,
+      ...version,
+      ...(edits.includes('failing') && { EXIT_AFTER: '0' }),
+    },
     ports: [`${portOf(project)}:80`],
     volumes: [
-      `data:${dataPath}`,
+      ...(volume === null ? [] : [`${volume}:${dataPath}`]),
+      ...(has('writable-file') ? [`./${logName}:${dataPath}/${logName}`] : []),
       `${hostFile}:/host:ro`,
       ...(has('imported') ? [`/srv/${name}-media:/media`] : []),
     ],
@@ -54,30 +82,58 @@ export function filesOf(project: Project, settings: object = {}): Readonly<Recor
   const web = {
     ...common,
     ...(has('replicas') && { deploy: { replicas: 2 } }),
-    ...(has('dependency') && { depends_on: { db: { condition: 'service_healthy' } } }),
+    ...((has('dependency') || has('migration')) && {
+      depends_on: {
+        ...(has('dependency') && { [database]: { condition: 'service_healthy' } }),
+        ...(has('migration') && { migrate: { condition: 'service_completed_successfully' } }),
+      },
+    }),
     ...(has('second-volume') && { volumes: ['uploads:/uploads'] }),
     ...(has('site') && { expose: [80] }),
   };
   const proxy = { ...common, depends_on: { web: { condition: 'service_started', restart: true } } };
-  const hasWeb = project.features.some(
-    (one) => !['secret', 'shared-network', 'imported'].includes(one),
-  );
+  const migrate = {
+    image,
+    restart: 'no',
+    environment: {
+      ...version,
+      EXIT_AFTER: '1',
+      EXIT_CODE: edits.includes('failing-migration') ? '3' : '0',
+    },
+    depends_on: [database],
+  };
+  const hasWeb = webFeatures.some(has) && !edits.includes('removed-services');
   const compose = {
-    services: { db, ...(hasWeb && { web }), ...(has('proxy') && { proxy }) },
+    services: {
+      [database]: db,
+      ...(hasWeb && { web }),
+      ...(hasWeb && has('proxy') && { proxy }),
+      ...(hasWeb && has('migration') && { migrate }),
+      ...(edits.includes('crashing') && {
+        worker: { ...common, environment: { EXIT_AFTER: '15' } },
+      }),
+    },
     ...(has('shared-network') && { networks: { shared: { name: 'shared' } } }),
-    volumes: { data: null, ...(has('second-volume') && { uploads: null }) },
+    volumes: {
+      ...(volume !== null && { [volume]: null }),
+      ...(has('second-volume') && { uploads: null }),
+    },
     ...(has('secret') && { secrets: { password: { file: './password' } } }),
     'x-trellis': {
       ...settings,
       paths: { [hostFile]: 'local' },
-      ...(has('site') && {
-        sites: { [`:${portOf(project) + 100}`]: { service: 'web', port: 80 } },
-      }),
+      ...(hasWeb &&
+        has('site') && {
+          sites: { [`:${portOf(project) + 100}`]: { service: 'web', port: 80 } },
+        }),
     },
   };
   return {
     [composePath(project)]: stringify(compose),
     [`/root/${name}/password`]: firstPassword,
+    ...(has('writable-file') && {
+      [`/root/${name}/${logName}`]: edits.includes('changed-file') ? 'second\n' : 'first\n',
+    }),
     ...(has('imported') && { [`/srv/${name}-media/photo`]: 'photo' }),
   };
 }

@@ -17,6 +17,7 @@ import { isOnVolume, rentedHost, role } from './setup.ts';
 import { Violation } from './state.ts';
 import type { CommandStep } from './steps.ts';
 import { checkGit } from './git.ts';
+import { restoreFirstVersion } from './versions.ts';
 
 /** How long the cluster gets to recover before each round of advice. */
 const patienceMs = [20_000, 20_000, 30_000, 60_000];
@@ -80,14 +81,19 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     return givesUp && line.startsWith('apply ') ? [`${line} --empty`] : offered;
   };
   if (anyHost() === '') return;
-  const undo = commands.filter(({ host }) => state.host(host)?.env === env).flatMap(undoOf);
+  const restore = await restoreFirstVersion(run, client);
+  const undo = [
+    ...restore,
+    ...commands.filter(({ host }) => (state.host(host)?.env ?? 'prod') === env).flatMap(undoOf),
+  ];
   if (undo.length > 0) await run.wait(takeoverMs);
   let problem: string | null = null;
   for (const limitMs of patienceMs) {
     isLastResort = limitMs === patienceMs.at(-2);
     const advice: string[] = [];
     for (const line of new Set(undo.toReversed())) advice.push(...(await attempt(line)));
-    problem = await untilRecovered(run, client, anyHost(), limitMs);
+    problem = restore.length > 0 ? await untilFirstVersion(run, client, limitMs) : null;
+    problem ??= await untilRecovered(run, client, anyHost(), limitMs);
     const hosts = await operator.query<{ name: string; roles: string[] }[]>(anyHost(), 'host ls');
     const standbys =
       hosts?.flatMap(({ name, roles }) =>
@@ -155,6 +161,21 @@ async function replaceFormerVoters(
   const dead = voters.filter((name) => !members.includes(name) && run.state.host(name));
   const flag = dead.length === 0 ? '' : ` --dead ${dead.join()}`;
   return [`env force-voters --voters ${survivors.join()}${flag} --yes --confirm ${env}`];
+}
+
+/** Returns null once the database runs without edits. The Writes check then requires its first data. */
+async function untilFirstVersion(
+  run: Run,
+  { project, identity }: Client,
+  limitMs: number,
+): Promise<string | null> {
+  const untilMs = run.cluster.nowMs() + limitMs;
+  while (identity.edits.length > 0) {
+    if (run.cluster.nowMs() >= untilMs)
+      return `${project.name} does not return to its first version`;
+    await run.wait(1_000);
+  }
+  return null;
 }
 
 /** Returns null once the project runs and acknowledges a write, or else what is wrong. */

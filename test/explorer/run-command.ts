@@ -5,15 +5,19 @@
 import { commands } from '../../daemon/cli/table.ts';
 import { checkExport } from './adoption.ts';
 import type { CommandResult } from './cluster.ts';
-import { inputOf, outputOf, setVariables } from './operator.ts';
+import { inputOf, outputOf, variableForm } from './operator.ts';
 import { planRestore } from './restore.ts';
 import type { Run } from './run.ts';
+import { recordSetting } from './settings.ts';
 import { rentedHost } from './setup.ts';
 import { Violation, type HostState } from './state.ts';
 
 /** Commands with which an operator chooses to run a service on other data. */
 const replacesData =
-  /^(lease force-active|env force-voters|backup restore|storage (restore|rollback|init))\b|^apply .*--empty/;
+  /^(lease force-active|env force-voters|backup restore|storage (restore|rollback|init))\b|^apply .*--empty|^project rollback .*--with-data/;
+/** Commands that deploy another version, and ask before that changes which data a service reads. */
+const deploys =
+  /^(apply|image update|project (rollback|deployments)|service (update|rollback|scale)) .*--yes/;
 /** Commands with which an operator chooses to give up a copy. */
 const deletesData = /^(storage|pool) discard\b|^(leave|host remove) .*--force\b/;
 /** The exit codes of a command that timed out or was killed, and so may still take effect. */
@@ -52,7 +56,7 @@ async function previewOf(run: Run, host: string, line: string): Promise<string |
   const { operator, cluster } = run;
   const definition = definitionOf(line);
   const hasDryRun = definition?.flags?.some(({ name }) => name === 'dry-run') === true;
-  if (hasDryRun || line.startsWith(setVariables)) {
+  if (hasDryRun || variableForm.test(line)) {
     const result = await operator.run(host, `${line} --dry-run`);
     // A failover can end between the refusal and the command. The operator has then chosen the project that they typed.
     const isTransient =
@@ -98,15 +102,21 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
   const isForcedOut = deletesData.test(line) && (removedBy(line) || host.name) === rentedHost;
   if (isForcedOut || line.startsWith('volume rm ')) state.mustKeepNotes = false;
   if (line.startsWith('image auto-update ')) state.autoUpdated.add(line.split(' ')[2]!);
+  const [, copied, target = ''] = /^storage copy (\S+) \S+ (\S+)/.exec(line) ?? [];
+  for (const { project, writes } of named) if (project.name === copied) writes.giveUp(target);
   const input = inputOf(line, startMs);
   const isAlone = (): boolean =>
     run.background.size === 0 &&
     startMs >= run.unsettledUntilMs &&
     state.members(host.env).every((one) => one.hasDaemon && !one.isIsolated && !one.isDiskFull);
   const wasAlone = isAlone();
+  const identities = deploys.test(line) ? clients.map(({ identity }) => identity) : [];
+  if (/^\w+ rollback /.test(line)) for (const one of identities) one.noteRequest(startMs);
+  const confirmations = identities.map((one) => one.consent(line));
   const result = host.hasDaemon
     ? await operator.run(host.name, restore?.line ?? line, input)
     : notRun;
+  for (const end of confirmations) end(`${preview ?? ''}\n${outputOf(result)}`);
   const mayHaveActed =
     result.code === 0 || unfinishedCodes.includes(result.code) || !host.hasDaemon;
   for (const end of consents) end(mayHaveActed ? cluster.nowMs() : null);
@@ -114,6 +124,7 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
     secret.record(line, input, result.code === 0 && wasAlone && isAlone());
     secret.mayBeLost ||= mayHaveActed && /^(leave|host remove) .*--force\b/.test(line);
   }
+  recordSetting(run, line, result.code === 0 && wasAlone && isAlone());
   const removed = state.host(removedBy(line));
   if (result.code === 0 && removed?.isMember === true)
     Object.assign(removed, { isMember: false, isRemoved: true });

@@ -27,7 +27,8 @@ export const simulatedExtras = ['backups', 'upgrade', 'provider', 'iscsi', 'git'
 export const commonExtras = ['token', 'registry'] as const;
 /** With `adopted`, `shop` begins under Docker Compose, which only real hosts have. */
 export const realExtras = ['adopted'] as const;
-export const extras = [...simulatedExtras, ...commonExtras, ...realExtras] as const;
+/** With `pushes`, `shop` follows a repository that changes only in the step `push`. Only simulated clusters have it. */
+export const extras = [...simulatedExtras, ...commonExtras, ...realExtras, 'pushes'] as const;
 export type Extra = (typeof extras)[number];
 
 /** How storage is replicated at first. With `rsync`, the Compose files ask for that. */

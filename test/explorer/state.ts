@@ -1,4 +1,5 @@
 /** The explorer's own record of the hosts, which does not depend on what Trellis reports. */
+import type { Edit } from './edits.ts';
 import type { Project } from './projects.ts';
 import { envOf, hostsOf, rentedHost, type Setup } from './setup.ts';
 
@@ -26,7 +27,14 @@ export class State {
   quarantined: readonly string[] = [];
   /** Whether the rented host has data that nobody has agreed to lose. */
   mustKeepNotes = false;
-  /** The projects that an automatic update may restart at any time. */
+  /** The edits in the operator's files, for each project whose files have ever been edited. */
+  readonly edits = new Map<Project, readonly Edit[]>();
+  hasEditedImage = false;
+  /** Whether a step has offered another version of `shop`. */
+  hasOtherVersions = false;
+  /** The settings of `shop` that were changed last. Null if the outcome of a change is unknown. */
+  readonly settings = new Map<string, string | null>();
+  /** The projects that an automatic deployment or rollback may restart at any time. */
   readonly autoUpdated = new Set<string>();
   isWriting = true;
   writeEveryMs = 2_000;
@@ -76,6 +84,9 @@ export class Violation extends Error {
   readonly check:
     | 'Setup'
     | 'Writes'
+    | 'Data identity'
+    | 'Deployment'
+    | 'Settings'
     | 'Outcome'
     | 'Restore'
     | 'Secrets'

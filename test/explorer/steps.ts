@@ -1,5 +1,6 @@
 /** The steps of a sequence, and their text form, which the explorer prints and `sequences.txt` stores. */
-import { features, type Feature, type Project } from './projects.ts';
+import { isEdit, type Edit } from './edits.ts';
+import { features, workloads, type Feature, type Project } from './projects.ts';
 import { extras, layouts, methods, type Setup } from './setup.ts';
 import type { State } from './state.ts';
 
@@ -19,8 +20,12 @@ export const hostActions = [
 ] as const;
 export type HostAction = (typeof hostActions)[number];
 
+export const phases = ['building', 'held', 'rolling-out', 'undoing'] as const;
+export type Phase = (typeof phases)[number];
+
 export interface CommandStep {
   readonly kind: 'command';
+  /** `any` stands for the first host whose daemon runs. */
   readonly host: string;
   /** The words after `trellis`, separated by spaces. */
   readonly line: string;
@@ -43,9 +48,12 @@ export type Step =
   | { readonly kind: 'check status' }
   /** Cuts the power of a primary whose project is still called protected a minute after the last step. */
   | { readonly kind: 'check protection' }
+  /** Powers off the host that deploys `shop` from Git or updates its images, once a deployment is in this phase. */
+  | { readonly kind: 'cut deployer'; readonly phase: Phase; readonly isRequired?: boolean }
   /** Ends all faults. */
   | { readonly kind: 'heal all' }
-  | { readonly kind: 'publish image' }
+  /** Each of these offers the first version with the given edits, whatever was offered before. */
+  | { readonly kind: 'publish image' | 'edit' | 'push'; readonly edits: readonly Edit[] }
   | { readonly kind: 'pause writes' | 'resume writes' | 'power off all' | 'power on all' };
 
 export interface Sequence {
@@ -78,11 +86,16 @@ export function formatStep(step: Step): string {
       return `wait ${step.seconds}s`;
     case 'jump':
       return `jump ${step.hours}h`;
+    case 'cut deployer':
+      return `power off deployer while ${step.phase}${step.isRequired === true ? ' -> ok' : ''}`;
+    case 'publish image':
+    case 'edit':
+    case 'push':
+      return [step.kind, ...step.edits].join(' ');
     case 'slow down':
     case 'check status':
     case 'check protection':
     case 'heal all':
-    case 'publish image':
     case 'pause writes':
     case 'resume writes':
     case 'power off all':
@@ -101,7 +114,7 @@ export function formatSequence({ setup, steps }: Sequence): string {
 }
 
 function parseStep(text: string): Step {
-  const [, host, rest = ''] = /^(h\d+|rented-1): (.+)$/.exec(text) ?? [];
+  const [, host, rest = ''] = /^(h\d+|rented-1|any): (.+)$/.exec(text) ?? [];
   const [word, ...values] = text.split(' ');
   const action = hostActions.find((one) => one === rest);
   if (host !== undefined && action !== undefined) return { kind: 'host', host, action };
@@ -116,12 +129,20 @@ function parseStep(text: string): Step {
   if (word === 'isolate') return { kind: 'isolate', hosts: values };
   if (/^wait [\d.]+s$/.test(text)) return { kind: 'wait', seconds: Number.parseFloat(values[0]!) };
   if (/^jump \d+h$/.test(text)) return { kind: 'jump', hours: Number.parseFloat(values[0]!) };
+  const [, during, required] = /^power off deployer while (\S+)( -> ok)?$/.exec(text) ?? [];
+  const phase = phases.find((one) => one === during);
+  if (phase !== undefined)
+    return { kind: 'cut deployer', phase, isRequired: required !== undefined };
+  const offer = (['publish image', 'edit', 'push'] as const).find((one) =>
+    `${text} `.startsWith(`${one} `),
+  );
+  const edits = text.split(' ').slice(offer?.split(' ').length);
+  if (offer !== undefined && edits.every(isEdit)) return { kind: offer, edits };
   const plain = [
     'slow down',
     'check status',
     'check protection',
     'heal all',
-    'publish image',
     'pause writes',
     'resume writes',
     'power off all',
@@ -134,7 +155,8 @@ function parseStep(text: string): Step {
 
 function parseProject(text: string): Project {
   const [, name, ...given] = text.split(' ');
-  const isFeature = (word: string): word is Feature => features.some((one) => one === word);
+  const isFeature = (word: string): word is Feature =>
+    [...features, ...workloads].some((one) => one === word);
   if ((name !== 'shop' && name !== 'blog') || !given.every(isFeature))
     throw new Error(`invalid project: ${text}`);
   return { name, features: given };

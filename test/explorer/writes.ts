@@ -15,6 +15,8 @@ interface Write {
   readonly id: string;
   readonly host: string;
   readonly atMs: number;
+  /** The data that has the write. */
+  readonly data?: string;
 }
 
 interface LossRecord {
@@ -25,7 +27,13 @@ interface LossRecord {
   readonly host?: string;
 }
 
+function isCovered({ atMs }: Write, records: readonly LossRecord[]): boolean {
+  return records.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
+}
+
 export class Writes {
+  /** The data that the service uses now, or null if it keeps none. Writes to other data count when that returns. */
+  data: string | null = '';
   readonly #name: string;
   /** The acknowledged writes, without those whose loss was covered. */
   #acknowledged: Write[] = [];
@@ -40,7 +48,7 @@ export class Writes {
   }
 
   acknowledge(write: Write): void {
-    this.#acknowledged.push(write);
+    if (this.data !== null) this.#acknowledged.push({ ...write, data: this.data });
     this.counts.acknowledged++;
   }
 
@@ -70,9 +78,15 @@ export class Writes {
         `${returned} was removed by a restore, but is back on ${host}`,
       );
     // The service has resumed, so a later loss needs a record of its own.
-    this.#records = this.#records.filter(
-      (record) => sentMs <= record.untilMs && (record.host ?? host) === host,
-    );
+    const isOpen = (record: LossRecord): boolean =>
+      sentMs <= record.untilMs && (record.host ?? host) === host;
+    const ended = this.#records.filter((record) => !isOpen(record));
+    this.#records = this.#records.filter(isOpen);
+    // Nothing shows which writes the data that is not in use has lost.
+    if (ended.length > 0)
+      this.#acknowledged = this.#acknowledged.filter(
+        (write) => write.data === this.data || !isCovered(write, ended),
+      );
   }
 
   isOnDisks(writes: readonly string[]): boolean {
@@ -81,7 +95,9 @@ export class Writes {
 
   /** Returns the acknowledged writes that are among these. */
   presentIn(writes: readonly string[]): readonly string[] {
-    return this.#acknowledged.flatMap(({ id }) => (writes.includes(id) ? id : []));
+    return this.#acknowledged.flatMap(({ id, data }) =>
+      data === this.data && writes.includes(id) ? id : [],
+    );
   }
 
   /** Returns the age of the oldest acknowledged write that a copy lacks, or 0. */
@@ -102,12 +118,17 @@ export class Writes {
 
   /** Forgets the writes that are on no member's disk, after an operator has consented to deleting them. */
   keepOnly(writes: readonly string[]): void {
-    this.#forget(this.#missingFrom(writes));
+    this.#forget(this.#acknowledged.filter(({ id }) => !writes.includes(id)));
+  }
+
+  /** Forgets the writes to data that an operator has chosen to replace. */
+  giveUp(data: string): void {
+    this.#forget(this.#acknowledged.filter((write) => write.data === data));
   }
 
   #missingFrom(writes: readonly string[]): readonly Write[] {
     const present = new Set(writes);
-    return this.#acknowledged.filter(({ id }) => !present.has(id));
+    return this.#acknowledged.filter(({ id, data }) => data === this.data && !present.has(id));
   }
 
   #excuse(missing: readonly Write[], problem: string): void {
@@ -116,9 +137,7 @@ export class Writes {
   }
 
   #requireRecords(missing: readonly Write[], problem: string): void {
-    const uncovered = missing.filter(
-      ({ atMs }) => !this.#records.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs),
-    );
+    const uncovered = missing.filter((write) => !isCovered(write, this.#records));
     const [first, last] = [uncovered[0], uncovered.at(-1)];
     if (first === undefined || last === undefined) return;
     const seconds = ((last.atMs - first.atMs) / 1_000).toFixed(1);

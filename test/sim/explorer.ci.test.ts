@@ -9,10 +9,15 @@ import { SimulatorThread, type Job } from './machines/thread.ts';
 const thread = new SimulatorThread();
 afterAll(() => thread[Symbol.asyncDispose]());
 
-const known = ['sequences.txt', 'simulated-sequences.txt'].flatMap((name) =>
-  parseSequences(readFileSync(new URL(`../explorer/${name}`, import.meta.url), 'utf8')),
+const known = ['sequences.txt', 'simulated-sequences.txt', 'deployment-sequences.txt'].flatMap(
+  (name) => parseSequences(readFileSync(new URL(`../explorer/${name}`, import.meta.url), 'utf8')),
 );
-const seeds = Array.from({ length: testSize({ quick: 10, full: 500 }) }, (_, index) => index + 1);
+const range = (from: number, length: number): readonly number[] =>
+  Array.from({ length }, (_, index) => from + index);
+const seeds = [
+  ...range(1, testSize({ quick: 10, full: 500 })),
+  ...range(10_000, testSize({ quick: 3, full: 40 })),
+];
 
 async function expectToPass(job: Job): Promise<void> {
   const result = await thread.run(job);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
 import type { Freezer } from '../../../daemon/guard/gates/freezer.ts';
 import { plannedExitOf, type PlannedExit } from './container-program.ts';
+import { appendWrite } from './database.ts';
 import type { Inode } from './file-system.ts';
 import { SimProcess } from './kernel.ts';
 import type { Machine } from './machine.ts';
@@ -23,6 +24,7 @@ export interface Container {
   name: string;
   readonly options: ContainerCreateOptions;
   readonly mounts: readonly Mount[];
+  readonly imageEdits: readonly string[];
   /** The endpoint settings, by network name. */
   readonly networks: Record<string, object>;
   /** The IDs of the networks on which the container last ran, by name. Docker looks for these at the next start. */
@@ -172,6 +174,12 @@ export class ContainerEngine implements Freezer {
       throw engineError(400, `bind source path does not exist: ${missing.Source}`);
   }
 
+  /** A tag keeps its image until it is pulled again. */
+  imageIdOf(reference: string): string | undefined {
+    const pulled = [...this.images].findLast(([, name]) => name === reference);
+    return pulled?.[0] ?? /sha256:\w+$/.exec(reference)?.[0];
+  }
+
   find(idOrName: string): Container {
     const found =
       this.containers.get(idOrName) ??
@@ -192,6 +200,7 @@ export class ContainerEngine implements Freezer {
       name,
       options,
       mounts: mountsOf(options),
+      imageEdits: kernel.imageEdits.get(this.imageIdOf(options.Image ?? '') ?? '') ?? [],
       networks: { ...options.NetworkingConfig?.EndpointsConfig },
       networkIds: {},
       createdMs: kernel.wallMs,
@@ -225,20 +234,26 @@ export class ContainerEngine implements Freezer {
     if (container.process !== null) throw engineError(304, 'container already started');
     const network = this.#missingNetwork(container);
     if (network !== undefined) throw engineError(404, `network ${network} not found`);
-    for (const bind of container.options.HostConfig?.Binds ?? [])
-      files.makeDirectories(bind.split(':')[0]!);
+    for (const [source = ''] of container.options.HostConfig?.Binds?.map((one) => one.split(':')) ??
+      [])
+      if (files.find(source) === null) files.makeDirectories(source);
     const binds = container.mounts.filter(({ Type }) => Type === 'bind');
     this.#assertSources(binds);
-    container.mounted = new Map(binds.map((one) => [one.Destination, files.get(one.Source)]));
-    for (const { Type, Source } of container.mounts)
-      if (Type === 'volume' && !files.isFull)
+    container.mounted = new Map(
+      container.mounts.flatMap(({ Type, Source, Destination }) => {
+        const inode = files.find(Type === 'volume' ? `${volumesDir}/${Source}` : Source);
+        return inode === null ? [] : [[Destination, inode] as const];
+      }),
+    );
+    for (const { Type, Source, Destination } of container.mounts)
+      if (Type === 'volume' && Destination === '/notes' && !files.isFull)
         files.put(`${volumesDir}/${Source}/note`, 'the only copy');
     files.makeDirectories(cgroupOf(container));
     for (const name of Object.keys(container.networks))
       container.networkIds[name] = this.findNetwork(name)!.Id;
     container.backoff?.exit();
     container.process = new SimProcess(this.#machine, container.name);
-    const exit = plannedExitOf(container.options);
+    const exit = plannedExitOf(container.options, container.imageEdits);
     if (exit !== null)
       container.process.after(exit.afterMs, () => this.#exit(container, exit, lastBackoffMs));
     container.process.onExit.add(() => {
@@ -253,6 +268,8 @@ export class ContainerEngine implements Freezer {
   /** Ends a program that exits by itself, and applies the restart policy. */
   #exit(container: Container, { afterMs, code, output }: PlannedExit, lastBackoffMs: number): void {
     container.output.push({ atMs: this.#machine.kernel.wallMs, text: output });
+    if (code !== 0 && this.isThawed(cgroupOf(container)))
+      appendWrite(this.#machine, container.mounted, 'failed');
     container.exitCode = code;
     container.process?.exit();
     const policy = container.options.HostConfig?.RestartPolicy?.Name ?? 'no';

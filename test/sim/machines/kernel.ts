@@ -40,6 +40,10 @@ export class Kernel {
   startSpacingMs = 0;
   /** How many builds the registry has had under each tag. It is 0 without the extra `registry`. */
   imageBuilds = 0;
+  /** The edits of the builds that have any, by digest. */
+  readonly imageEdits = new Map<string, readonly string[]>();
+  /** The files of each commit that was pushed. Without any, the repository changes by itself. */
+  readonly commits: Readonly<Record<string, string>>[] = [];
   /** The machines that are cut off from all others. */
   isolated: ReadonlySet<Machine> = new Set();
   #nextPid = 100;

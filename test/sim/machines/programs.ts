@@ -9,6 +9,7 @@ import { registryResponse } from './registry.ts';
 import { curl, tar } from './releases.ts';
 import { restic } from './restic.ts';
 import { rsync } from './rsync.ts';
+import { unpackFile } from './tar.ts';
 
 export interface Invocation {
   readonly args: readonly string[];
@@ -24,17 +25,22 @@ export interface Invocation {
 /** Returns the exit code, or the output of a success. A system error makes the program fail with its message. */
 export type Program = (invocation: Invocation) => number | string | Promise<number | string>;
 
+const registryMs = 300;
+
 const succeed: Program = () => 0;
 
 export const programs: Readonly<Record<string, Program>> = {
   rsync,
   restic,
   cp: rsync,
-  curl: (invocation) => {
+  curl: async (invocation) => {
     const url = invocation.args.at(-1)!;
-    return url.includes('/v2/') ? registryResponse(url) : curl(invocation);
+    if (!url.includes('/v2/')) return curl(invocation);
+    await invocation.work(registryMs);
+    return registryResponse(url);
   },
-  tar,
+  tar: (invocation) =>
+    invocation.args.at(-1) === 'content' ? unpackFile(invocation) : tar(invocation),
   // Only an upgrade uses `env`, to ask a new build for its version.
   env: succeed,
   'systemd-run': async (invocation) => (await import('./upgrade-script.ts')).systemdRun(invocation),

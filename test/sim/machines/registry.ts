@@ -3,8 +3,8 @@ import { digestOf } from './container-engine.ts';
 import { current } from './kernel.ts';
 
 /** Returns the digest that a reference has now, which is also the ID of its image. */
-export function publishedDigest(reference: string): string {
-  const build = '+'.repeat(current().kernel.imageBuilds);
+export function publishedDigest(reference: string, kernel = current().kernel): string {
+  const build = '+'.repeat(kernel.imageBuilds);
   return /sha256:\w+$/.exec(reference)?.[0] ?? `sha256:${digestOf(reference + build)}`;
 }
 

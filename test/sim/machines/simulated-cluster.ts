@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { posix } from 'node:path';
 import { defaultPoolDirectory } from '../../../plugins/storage-api.ts';
+import { deployerOf } from '../../../plugins/tokens/service.ts';
 import {
   brokenPluginPath,
   commandMsMax,
@@ -11,15 +12,20 @@ import {
   type Disk,
   type Reply,
 } from '../../explorer/cluster.ts';
-import { dataPath, logName, type Project } from '../../explorer/projects.ts';
+import { isEdit, type Edit } from '../../explorer/edits.ts';
+import { image, logName, volumeImage, type Project } from '../../explorer/projects.ts';
 import { rentedHost, type Extra } from '../../explorer/setup.ts';
 import type { HostAction } from '../../explorer/steps.ts';
-import { allowVolumes, contentOf, writeThrough } from './block/raid.ts';
+import { allowVolumes, contentOf } from './block/raid.ts';
 import { Btrfs } from './btrfs/subvolume.ts';
+import { variableOf } from './container-program.ts';
+import { appendWrite } from './database.ts';
 import type { FileSystem, Inode } from './file-system.ts';
 import { Kernel } from './kernel.ts';
 import { Machine } from './machine.ts';
+import { apiContexts } from './modules/api.ts';
 import { programs } from './programs.ts';
+import { publishedDigest } from './registry.ts';
 import { installRelease } from './releases.ts';
 import { runCall, runCommand, startDaemon, stopProcess } from './trellis.ts';
 import { revertSwitch, upgradeUnit } from './upgrade-script.ts';
@@ -83,8 +89,29 @@ export class SimulatedCluster implements Cluster {
     return runCall(this.#machine(host), operation, params, token);
   }
 
-  async publishImage(): Promise<void> {
-    this.kernel.imageBuilds++;
+  async publishImage(edits: readonly Edit[] = []): Promise<void> {
+    const { kernel } = this;
+    kernel.imageBuilds++;
+    kernel.imageEdits.set(publishedDigest(volumeImage, kernel), edits);
+    kernel.imageEdits.set(
+      publishedDigest(image, kernel),
+      edits.filter((one) => one !== 'moved-volume'),
+    );
+  }
+
+  pushCommit(files: Readonly<Record<string, string>>): void {
+    this.kernel.commits.push(files);
+  }
+
+  async deployer(
+    hosts: readonly string[],
+  ): Promise<{ name: string; isAskingRegistry: boolean } | null> {
+    const asked = hosts.map((host) => this.#machine(host)).find((one) => one.process('daemon'));
+    await asked?.process('daemon')!.sleep(0);
+    const node = asked && apiContexts.get(asked)?.node();
+    const machine = this.#machines.get((node && deployerOf(node)?.name) ?? '');
+    if (machine === undefined) return null;
+    return { name: machine.name, isAskingRegistry: machine.process('curl') !== undefined };
   }
 
   writeFile(host: string, path: string, text: string): void {
@@ -145,27 +172,25 @@ export class SimulatedCluster implements Cluster {
     write: string | null,
   ): Promise<Reply | null> {
     const machine = this.#machine(host);
-    const { engine, files } = machine;
+    const { engine } = machine;
     // A real request would wait while the guard's restart keeps the database frozen.
     if (
       machine.process(upgradeUnit) !== undefined &&
       engine.executing().length < engine.containers.size
     )
       await this.wait(guardRestartMs);
-    const mounted = engine
+    const container = engine
       .executing()
-      .find(({ options }) => options.Env?.includes(`PROJECT=${name}`))?.mounted;
-    const directory = mounted?.get(dataPath);
-    if (directory === undefined) return null;
-    const append = (): void => {
-      if (write !== null) files.append(directory, logName, `${write}\n`);
-    };
-    if (!writeThrough(machine, directory, append)) return null;
-    const log = directory.entries.get(logName)?.data.toString() ?? '';
-    const secret = mounted?.get('/run/secrets/password')?.data.toString() ?? '';
+      .find(({ options }) => variableOf(options, 'PROJECT') === name);
+    if (container === undefined) return null;
+    const log = appendWrite(machine, container.mounted, write);
+    if (log === null) return null;
+    const secret = container.mounted.get('/run/secrets/password')?.data.toString() ?? '';
+    const edits = variableOf(container.options, 'EDITS')?.split(',') ?? [];
     return {
       host,
       writes: log.split('\n'),
+      edits: [...edits, ...container.imageEdits].filter(isEdit),
       ...(features.includes('secret') && { password: secret }),
     };
   }
@@ -179,8 +204,8 @@ export class SimulatedCluster implements Cluster {
     );
     const copies = [...(files.find('/var/lib/trellis-pool/volumes')?.entries.values() ?? [])];
     const logs = [...own, ...copies.flatMap((one) => contentOf(one)?.entries ?? [])].filter(
-      // A snapshot that is still being received is not a copy yet.
-      ({ path }) => path.endsWith(`/${logName}`) && !path.includes('+partial/'),
+      // A replaced file has a longer name. A snapshot that is still being received is not a copy yet.
+      ({ path }) => path.includes(logName) && !path.includes('+partial/'),
     );
     return {
       isMember: files.find(membershipPath) !== null,
@@ -209,10 +234,10 @@ function linkedInPool(files: FileSystem, link: Inode): readonly (readonly [strin
     link.kind === 'link' ? link.data.toString() : '',
     `${defaultPoolDirectory}/mnt/`,
   ];
-  const image = target.startsWith(mountPoint)
+  const pool = target.startsWith(mountPoint)
     ? files.find(`${defaultPoolDirectory}/pool.img`)
     : null;
-  let directory = image === null ? undefined : Btrfs.in(image)?.top.root;
+  let directory = pool === null ? undefined : Btrfs.in(pool)?.top.root;
   for (const name of target.slice(mountPoint.length).split('/'))
     directory = directory?.entries.get(name);
   return directory === undefined ? [] : [...files.below(directory, `${target}/`)];

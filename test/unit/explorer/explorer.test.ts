@@ -3,6 +3,7 @@ import { commands } from '../../../daemon/cli/table.ts';
 import variables from '../../../plugins/variables/commands.ts';
 import { suggestedCommands } from '../../explorer/advice.ts';
 import { generated } from '../../explorer/commands.ts';
+import { DataIdentity } from '../../explorer/data-identity.ts';
 import { exemptions } from '../../explorer/exemptions.ts';
 import type { Exploration } from '../../explorer/explore.ts';
 import { shrink } from '../../explorer/shrink.ts';
@@ -80,6 +81,47 @@ describe('the Writes check', () => {
   });
 });
 
+describe('the Data identity check', () => {
+  const warning = 'shop-db no longer has the data in /srv/trellis/shop/volumes/data (4 kB)';
+  function written(): DataIdentity {
+    const identity = new DataIdentity({ name: 'shop', features: [] });
+    identity.noteWrite(1_000);
+    identity.noteRequest(2_000);
+    return identity;
+  }
+
+  test('fails for other data without consent, but not for the same data under another name', () => {
+    written().follow(['renamed-service']);
+    expect(() => written().follow(['renamed-volume'])).toThrow('no command with --yes');
+  });
+
+  test('fails for a command that changes the data without naming it', () => {
+    const identity = written();
+    const end = identity.consent('apply --yes');
+    identity.follow(['renamed-volume']);
+    expect(() => end('applied')).toThrow('did not say so');
+  });
+
+  test('accepts each consent once', () => {
+    const identity = written();
+    identity.consent('apply --yes')(warning);
+    identity.follow(['renamed-volume']);
+    identity.follow([]);
+    identity.noteWrite(1_500);
+    expect(() => identity.follow(['renamed-volume'])).toThrow('volumes/data');
+  });
+
+  test('requires the earlier writes when their data returns', () => {
+    const writes = new Writes('shop');
+    writes.data = 'first';
+    writes.acknowledge({ id: 'a', host: 'h1', atMs: 1_000 });
+    writes.data = 'second';
+    writes.checkReply({ host: 'h1', writes: [] }, 2_000);
+    writes.data = 'first';
+    expect(() => writes.checkReply({ host: 'h1', writes: [] }, 3_000)).toThrow('1 of 1');
+  });
+});
+
 describe('a sequence', () => {
   const text = `cluster five staging rsync backups
 project shop replicas secret
@@ -92,6 +134,8 @@ wait 0.5s
 heal network
 jump 26h
 pause writes
+push renamed-volume failing
+power off deployer while held -> ok
 h6: join
 h1: trellis leave --yes`;
 

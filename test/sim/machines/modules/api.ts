@@ -1,4 +1,6 @@
 /** The daemon's API without HTTP: operations on the unix socket, and the routes for joining hosts on the network. */
+import { PassThrough } from 'node:stream';
+import { readJsonLines } from '../../../../daemon/api/lines.ts';
 import type { ApiContext } from '../../../../daemon/api/context.ts';
 import type { Api } from '../../../../daemon/api/create-api.ts';
 import { asClusterError, ClusterError, errorTable } from '../../../../daemon/errors.ts';
@@ -19,7 +21,7 @@ export function createApi(context: ApiContext): Api {
   apiContexts.set(current().machine, context);
   const serverOf = (serve: Serve): SimServer =>
     new SimServer((socket) =>
-      socket.on('data', (request: SimRequest) => {
+      socket.once('data', (request: SimRequest) => {
         void serve(context, socket, request).then(() => socket.end());
       }),
     );
@@ -48,16 +50,23 @@ const runOperation: Serve = async (context, socket, { path, body, headers }) => 
   const gone = new AbortController();
   const disconnect = (): void => gone.abort(new Error('the client disconnected'));
   socket.on('close', disconnect);
+  // A streaming call has its parameters in a header, and sends its input afterward.
+  const streamed = headers['trellis-params'];
+  const params =
+    typeof streamed === 'string' ? Buffer.from(streamed, 'base64url').toString() : body;
+  const input = new PassThrough();
+  if (streamed === undefined) input.end();
+  socket.on('data', (chunk: Buffer) => input.write(chunk)).on('close', () => input.end());
   try {
     const data = await context.bus.run(
-      { group, command, params: JSON.parse(body) as unknown },
+      { group, command, params: JSON.parse(params) as unknown },
       callerOf({ context, via: 'socket' } as never, { headers } as never),
       {
         signal: gone.signal,
         progress: (text, plan, code) => send({ type: 'progress', text, plan, code }),
         io: {
           send: async (data) => send({ type: 'data', data }),
-          input: (async function* () {})(),
+          input: readJsonLines(input),
         },
       },
     );

@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import type { CommandResult } from '../../../../plugins/shared/launcher.ts';
 import { current, SimProcess, systemError } from '../kernel.ts';
 import { programs, type Invocation } from '../programs.ts';
+import { packFile } from '../tar.ts';
 
 interface Options {
   readonly signal?: AbortSignal | undefined;
@@ -138,7 +139,8 @@ export function spawn(program: string, args: readonly string[] = [], options: Op
   return new Child(program, args, options);
 }
 
-export function spawnSync(program: string): object {
+export function spawnSync(program: string, args: readonly string[] = []): object {
+  if (program === 'tar') return { status: 0, stdout: packFile(args), stderr: '' };
   return { status: null, stdout: '', stderr: '', error: systemError('ENOENT', `spawn ${program}`) };
 }
 

@@ -2,6 +2,7 @@
 import { PassThrough, Readable } from 'node:stream';
 import type { ContainerCreateOptions } from 'dockerode';
 import { notesImage } from '../../../explorer/extras.ts';
+import { dataPath, movedDataPath, volumeImage } from '../../../explorer/projects.ts';
 import { engineError, type Container, type EngineEvent, type Named } from '../container-engine.ts';
 import { current, systemError } from '../kernel.ts';
 import { publishedDigest } from '../registry.ts';
@@ -106,6 +107,13 @@ function framesOf({ output }: Container, { tail, since = 0, timestamps }: LogQue
   return Buffer.concat(frames);
 }
 
+function volumesOf(id: string, reference: string): object | false {
+  if (reference.startsWith(notesImage)) return { Volumes: { '/notes': {} } };
+  const edits = current().kernel.imageEdits.get(id) ?? [];
+  const path = edits.includes('moved-volume') ? movedDataPath : dataPath;
+  return reference.startsWith(volumeImage.replace(/:1$/, '')) && { Volumes: { [path]: {} } };
+}
+
 function imageOf(Id: string, reference: string): object {
   const RepoDigests = [`${reference.replace(/(:\w+|@.*)$/, '')}@${Id}`];
   const platform = { Os: 'linux', Architecture: 'amd64' };
@@ -113,7 +121,7 @@ function imageOf(Id: string, reference: string): object {
     Id,
     RepoTags: [reference],
     RepoDigests,
-    Config: { User: '', ...(reference.startsWith(notesImage) && { Volumes: { '/notes': {} } }) },
+    Config: { User: '', ...volumesOf(Id, reference) },
     RootFS: { Layers: [] },
     ...platform,
   };
@@ -218,8 +226,7 @@ export default class Docker {
 
   getImage(reference: string): object {
     const digest = publishedDigest(reference);
-    // A tag keeps its image until it is pulled again.
-    const [id] = [...this.#engine.images].findLast(([, name]) => name === reference) ?? [digest];
+    const id = this.#engine.imageIdOf(reference) ?? digest;
     const inspect = (): object => {
       const name = this.#engine.images.get(id);
       if (name === undefined) throw engineError(404, `No such image: ${reference}`);

@@ -1,7 +1,7 @@
 /** The client side of `node:http` and `node:https`. A request and each part of its response are single messages. */
 import { EventEmitter } from 'node:events';
 import * as real from 'node:http';
-import { PassThrough } from 'node:stream';
+import { Duplex, PassThrough } from 'node:stream';
 import { systemError } from '../kernel.ts';
 import { SimSocket } from '../socket.ts';
 import * as net from './net.ts';
@@ -46,6 +46,15 @@ class ClientRequest extends EventEmitter {
 
   end(body = ''): void {
     this.#socket.write({ path: this.#path, body, headers: this.headers } satisfies SimRequest);
+    if (this.headers.upgrade === undefined) return;
+    this.#response = new PassThrough();
+    const writable = new PassThrough().on('data', (chunk: Buffer) => this.#socket.write(chunk));
+    this.emit(
+      'upgrade',
+      null,
+      Duplex.from({ readable: this.#response, writable }),
+      Buffer.alloc(0),
+    );
   }
 
   setTimeout(delayMs: number, fire: () => void): void {
