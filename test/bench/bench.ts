@@ -45,6 +45,7 @@ import { metalBenches } from './metal.ts';
 import { volumeBenches } from './volumes.ts';
 import { volumeCloneBenches } from './volume-clone.ts';
 import { storageThroughputFamily } from './storage-throughput.ts';
+import { gitHistory } from './git-history.ts';
 import { gitBenches } from './git.ts';
 import { adoptBenches } from './adopt.ts';
 
@@ -78,6 +79,7 @@ const families: readonly BenchGroup[] = [
   volumeCloneBenches,
   taskBenches,
   gitBenches,
+  gitHistory,
   adoptBenches,
   upgradeBenches,
   promotionBenches,

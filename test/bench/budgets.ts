@@ -181,6 +181,18 @@ export const budgets: readonly Budget[] = [
     budget: '0.2 %',
   },
   {
+    id: 'git-1000-memory',
+    what: "The daemon's memory after 1,000 deployments from Git",
+    unit: 'MB',
+    budget: '10 % more than the last release',
+  },
+  {
+    id: 'git-1000-start',
+    what: "The daemon's start after 1,000 deployments from Git",
+    unit: 'ms',
+    budget: '10 % more than the last release',
+  },
+  {
     id: 'adopt-outage',
     what: 'Outage while a project with 2 GB in PostgreSQL is adopted',
     unit: 's',

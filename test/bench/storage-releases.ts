@@ -95,7 +95,7 @@ async function addIdleProjects(cluster: BundleCluster): Promise<void> {
   }
 }
 
-async function lastRelease(context: BenchContext): Promise<{ readonly command: string }> {
+export async function lastRelease(context: BenchContext): Promise<{ readonly command: string }> {
   const dir = join(await context.dir(), 'last-release');
   await mkdir(dir);
   await chmod(await context.dir(), 0o755);
