@@ -117,7 +117,8 @@ async function rollBack(
   if (given.withData && !given.dryRun)
     await restoreData(context, { project, snapshot: snapshot!, stopped }, given);
   const warnings = [...kept, ...unused.map(formatUnusedFiles), ...(plan?.warnings ?? [])];
-  const planned = plan && { ...plan, warnings };
+  // After a restore, the plan that stopped the services is outdated.
+  const planned = given.withData && !given.dryRun ? null : plan && { ...plan, warnings };
   return {
     hash,
     changed,
