@@ -77,3 +77,25 @@ test('stores a password that is added in the editor as a secret, and remembers w
   await page.getByText('Secret blog.db.API_TOKEN will get a new value').waitFor();
   expect(await page.getByText('Secret blog.db.PASSWORD').count()).toBe(0);
 });
+
+test('the editor asks before it renames a volume that has data', async () => {
+  const { page, go } = await pageOf(browser, { world, base });
+  await go('services/new?by=file');
+  const text =
+    'name: wiki\nservices:\n  db: { image: demo/db:1, volumes: [pages:/db] }\nvolumes: { pages: }\n';
+  await page.getByLabel('File', { exact: true }).fill(text);
+  await page.getByRole('button', { name: 'Show plan' }).click();
+  await page.getByRole('button', { name: /^Apply/ }).click();
+  await page.getByText('wiki-db').first().waitFor();
+  await go('projects/wiki/edit');
+  const editor = page.getByLabel('Compose file of wiki');
+  await editor.fill((await editorText(editor)).replaceAll('pages', 'articles'));
+  await page.getByRole('button', { name: 'Show plan' }).click();
+  await page.getByRole('button', { name: /^Apply/ }).click();
+  const mounts = () => JSON.stringify(world.host(0).node.envView().services.get('wiki-db')?.mounts);
+  const question = page.getByRole('dialog', { name: 'This changes existing data' });
+  await question.getByText('volumes/pages').first().waitFor();
+  expect(mounts()).toContain('pages');
+  await question.getByRole('button', { name: 'Deploy anyway' }).click();
+  await expect.poll(mounts).toContain('articles');
+});

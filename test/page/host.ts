@@ -426,6 +426,7 @@ function toolsOf(
       const sites = [...node.envView().sites.keys()];
       return {
         readiness: async () => ({ isInstalled: true, taken: [] }),
+        rejectedResponse: async () => null,
         counts: async () => sites.map((site) => ({ site, requests: 1_234, errors: 5, open: 0 })),
       } as never;
     },

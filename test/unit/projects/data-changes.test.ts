@@ -190,3 +190,19 @@ test.each([
   await deploy(before);
   expect(await world.call('desired/apply', paramsOf(after))).toMatchObject({ unused: [] });
 });
+
+test('the outcome of a deployment is no edit that people see or can undo', async () => {
+  const history = () => world.call<{ hash: string }[]>('history/ls', { max: 1 });
+  const { hash } = await world.call<{ hash: string }>('desired/apply', {
+    ...paramsOf(named('volumes/data', { env: { A: '1' } })),
+    wait: true,
+  });
+  expect(await latest()).toMatchObject({ state: 'deployed' });
+  expect(await history()).toMatchObject([{ hash }]);
+  const [outcome] = world.host(0).node.past.edits();
+  expect(outcome!.hash).not.toBe(hash);
+  await expect(world.call('history/undo', { hash: outcome!.hash })).rejects.toThrow(
+    'project rollback',
+  );
+  expect(await world.call('project/deployments', { project: 'shop' })).toHaveLength(20);
+});
