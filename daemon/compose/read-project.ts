@@ -269,7 +269,7 @@ async function fetchProjectInfo(
     ...(checkedImages.length === 0 ? {} : { checks: checkedImages }),
   };
   const info = await askCluster(client, name, params);
-  checkStorageOwner(info, name);
+  checkStorageOwner(info, name, client.params);
   // The project's data may have a copy that no service mounts now, for example after `trellis down`.
   const { imported, project, hosts } = info;
   const mayHaveCopy =
@@ -532,12 +532,12 @@ function errorInFile(error: unknown, fileName: string, made: ComposeProject): un
   return fileError(fileName, made.inFile(errors as readonly FileError[]));
 }
 
-function checkStorageOwner({ project }: ProjectGround, name: string): void {
+function checkStorageOwner({ project }: ProjectGround, name: string, params: Params): void {
   // A project adopts a storage that `backup restore --as` created.
   if (project === null || project.source === name || project.source === 'command') return;
   refuse(
     `a project named ${name} would need storage ${name}, which already belongs to ${project.source || 'an unknown source'}`,
-    'choose another project name',
+    `choose another project name${isCommit(params) ? '' : ' with --project'}`,
   );
 }
 

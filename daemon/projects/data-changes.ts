@@ -139,7 +139,9 @@ function describe(difference: Difference, bytes: number | null): DataChange {
   const what =
     kind === 'moved'
       ? `the new image of ${service} no longer keeps its data at ${target}, so it may start without the data in ${path}${size}`
-      : `${service} no longer has the data in ${path}${size} at ${target}${instead === undefined ? '' : `, which is now ${instead}`}`;
+      : instead === undefined
+        ? `${path}${size} is no longer used by ${service}`
+        : `${service} now uses ${instead} without the data in ${path}${size}`;
   const text = `${what}; ${remedyFor(difference)}`;
   return { ...common, text, ...(instead !== undefined && { service, instead }) };
 }

@@ -28,7 +28,7 @@ const errorFlag = stringFlag('error', 'TEXT', 'Why the project could not be chan
 
 export const deploymentCommands = section('services', {
   'project deployments': command({
-    summary: 'List the deployments of a project, show the log of one, or confirm one that is held',
+    summary: "List a project's deployments, show a log, or confirm one that is held",
     about:
       'Without NUMBER, --log shows the latest deployment. Git and automatic image updates hold a deployment that would change existing data.',
     ...reads,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { hostPathOfPart, importedPart } from '../../../crdt/compose/imported-paths.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { withEditOptions } from '../../../daemon/operations/edit-options.ts';
+import { withEditing } from '../operations/editing.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
@@ -22,7 +22,7 @@ roles: { web: {} }
 storage: { notes: { role: web, driver: sync, exclusive: true, path: /srv/trellis/notes } }
 services: { app: { role: web, image: 'demo/app:1', follows: notes, ${fields} } }`;
     const params = { text, source: 'notes', overwrite: true };
-    return runOperation(applyOperations.map(withEditOptions), 'desired/apply', params, { node });
+    return runOperation(withEditing(applyOperations), 'desired/apply', params, { node });
   };
   await apply('mounts: { /media: imported/srv+media }');
   await expect(apply('hostPaths: { /media: /srv/media/films }')).rejects.toThrow(

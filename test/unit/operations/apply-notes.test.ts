@@ -1,6 +1,7 @@
 /** Tests the notes that `apply`, `plan` and `diff` give about services and data that are no longer in the applied file. */
 import type { HostId } from '../../../crdt/ids.ts';
 import { beforeEach, expect, test } from 'vitest';
+import { withEditing } from './editing.ts';
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import type { ProjectGround } from '../../../daemon/operations/projects/project-answers.ts';
@@ -113,7 +114,7 @@ test('warns of a renamed volume before it changes anything', async () => {
   const lines: [string, unknown][] = [];
   const text = shop({ db: { '/data': 'volumes/db_data' } });
   await runOperation(
-    applyOperations,
+    withEditing(applyOperations),
     'desired/apply',
     { text, fileName: 'compose.yaml', source: 'shop' },
     { node, onProgress: (line) => lines.push([line, node.doc.heads()]) },
@@ -127,7 +128,7 @@ test('warns of a renamed volume before it changes anything', async () => {
 test('calls a directory unused only when its last read-only mount is gone too', async () => {
   await apply(shop({ web: { ...data, '/www': 'static' } }));
   expect((await apply(shop({ web: { ...data, '/www': 'static:ro' } }))).unused).toEqual([]);
-  expect((await apply(shop({ web: data }))).unused).toEqual([{ path: '/srv/shop/static' }]);
+  expect((await apply(shop({ web: data }))).unused).toMatchObject([{ path: '/srv/shop/static' }]);
 });
 
 test('warns once when services that share a network may run on different hosts', async () => {

@@ -557,6 +557,7 @@ function createContext(options: RunOptions): OperationContext {
   return {
     node: options.node ?? null,
     at: () => createContext(options),
+    detach: (work) => work(createContext(options)),
     may: () => options.isLoggedOut !== true,
     caller: {
       via: 'socket',

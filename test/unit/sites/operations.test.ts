@@ -20,9 +20,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
 import { siteRequests } from '../../../plugins/sites/plan/render-balancer.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
-import { withEditOptions } from '../../../daemon/operations/edit-options.ts';
-import { Deployer } from '../../../daemon/projects/deployer.ts';
-import { DeploymentLogs } from '../../../daemon/projects/deployment-log.ts';
+import { withEditing } from '../operations/editing.ts';
 import { numberedPorts } from '../../../plugins/firewall/plan/firewall-inputs.ts';
 import { providerKey } from '../../../crdt/rented-hosts.ts';
 
@@ -527,11 +525,9 @@ test('rejects a new service named trellis, and keeps an existing one behind its 
     source: 'shop.yaml',
     prune: true,
   };
-  const deployer = new Deployer(new DeploymentLogs('/nonexistent', () => null));
-  const editing = operations.map((one) => withEditOptions(one, deployer));
-  await expect(runOperation(editing, 'desired/apply', pruning, { node })).rejects.toThrow(
-    'site t.test requires service trellis',
-  );
+  await expect(
+    runOperation(withEditing(operations), 'desired/apply', pruning, { node }),
+  ).rejects.toThrow('site t.test requires service trellis');
 });
 
 test('uses no rented host as a load balancer', async () => {
