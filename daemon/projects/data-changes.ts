@@ -118,7 +118,9 @@ async function measureOnHost(
   path: string,
 ): Promise<DataSize> {
   const reports = reportsOn(nodeOf(context), storage);
-  const host = newestReport(reports)?.host;
+  const { host, row } = newestReport(reports) ?? {};
+  // A replica can lag, and its directory is empty if it keeps the data in snapshots.
+  if (storage.isExclusive && row?.state !== 'active') return unknown;
   // Without a lease, each host has its own files.
   if (host === undefined || (!storage.isExclusive && reports.length > 1)) return unknown;
   const call = callOf('storage/measure', { name: storage.name, path });
