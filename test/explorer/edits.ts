@@ -55,7 +55,7 @@ export function volumeOf({ features }: Project, applied: readonly Edit[]): strin
 
 /** Returns null if the database has no data in the project's storage, so that nothing is promised about its writes. */
 export function dataOf(project: Project, applied: readonly Edit[]): Data | null {
-  const at = (id: string): Data => ({ id, name: `data in /srv/trellis/${project.name}/${id}` });
+  const at = (id: string): Data => ({ id, name: `/srv/trellis/${project.name}/${id}` });
   const volume = volumeOf(project, applied);
   if (project.features.includes('writable-file'))
     return {
