@@ -59,7 +59,8 @@ async function checkOut(
     onTestFinished(() => void child.kill());
     server = `http://127.0.0.1:${Number(await once(child.stdout, 'data'))}`;
   }
-  execSync(`set -e; ${functions}; git init -qb main; ${script}; commit`, {
+  const steps = ['set -e', functions, 'git init -qb main', script, 'commit'];
+  execSync(steps.join('; '), {
     cwd: join(top, 'shop'),
     env: { ...original, server },
   });
