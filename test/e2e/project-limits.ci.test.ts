@@ -213,7 +213,7 @@ describe('a repository', { timeout: 120_000 }, () => {
     );
   });
 
-  test('neither replaces nor deletes a stored password, and warns about data that it leaves', async () => {
+  test('neither replaces nor deletes a stored password, and is held before it leaves data', async () => {
     await cluster.ask(0, 'secret/put', { name: 'shop.DB_PASSWORD', secretValue: 'stored-value' });
     expect(await sync(file('environment: [DB_PASSWORD]\n    volumes: [/anonymous]'))).toBe(
       'deployed',
@@ -221,13 +221,15 @@ describe('a repository', { timeout: 120_000 }, () => {
     expect(await cluster.bed.host(0).mustExec('trellis exec shop-app -- env')).toContain(
       '=stored-value',
     );
-    expect(await sync(file('init: true'))).toBe('deployed');
+    await cluster.bed.host(0).mustExec('trellis exec shop-app -- touch /anonymous/rows');
+    expect(await sync(file('init: true'))).toMatch(/is held: \S+ \(\d.*B\) is no longer used/);
+    await cluster.ask(0, 'project/confirm-deployment', { project: 'shop' }, 100_000);
     expect(await cluster.bed.host(0).mustExec('trellis exec shop-app -- env')).not.toContain(
       'DB_PASSWORD',
     );
     expect(JSON.stringify(await cluster.ask(0, 'secret/ls'))).toContain('shop.DB_PASSWORD');
     expect(await cluster.bed.host(0).mustExec('trellis git ls')).toMatch(
-      /no longer mounted.*is the stored secret/s,
+      /no longer used.*is the stored secret/s,
     );
   });
 

@@ -42,7 +42,7 @@ async function statWithin(root: string, path: string): Promise<Stats | null> {
 interface CopyControl {
   readonly signal: AbortSignal;
   /** The name of the directory for the target's previous data. */
-  readonly asideName: string;
+  readonly keptName: string;
   /** Runs the step that replaces the target. Throw to cancel. */
   swap(work: () => Promise<void>): Promise<void>;
 }
@@ -64,8 +64,8 @@ export async function copyWithin(
     await syncFileSystem(root);
     await control.swap(async () => {
       if ((await inspectCopy(paths)).isTaken) {
-        await mkdir(join(root, control.asideName), { mode: 0o700 });
-        kept = join(control.asideName, basename(to));
+        await mkdir(join(root, control.keptName), { mode: 0o700 });
+        kept = join(control.keptName, basename(to));
         await rename(target, join(root, kept));
       }
       try {

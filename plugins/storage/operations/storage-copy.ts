@@ -125,7 +125,7 @@ async function copyHere(
   return await whileSpaceLasts(timers, paths.root, canceled, (signal) =>
     copyWithin(paths, {
       signal,
-      asideName: `before-copy-${new Date(clock.wallMs()).toISOString().replaceAll(/[-:]/g, '')}`,
+      keptName: `before-copy-${new Date(clock.wallMs()).toISOString().replaceAll(/[-:]/g, '')}`,
       swap: (work) =>
         tools.plugin(storageKey).replaceDirectories(storage.id, async () => {
           check();

@@ -20,7 +20,7 @@ const read = (path: string): string => fs.readFileSync(join(root, path), 'utf8')
 
 function copy(from: string, to: string, swap = (work: () => Promise<void>) => work()) {
   const { signal } = new AbortController();
-  return copyWithin({ root, from, to }, { signal, asideName: 'aside', swap });
+  return copyWithin({ root, from, to }, { signal, keptName: 'kept', swap });
 }
 
 test('copies modes and links into an empty target, and deletes what an interrupted copy left', async () => {
@@ -36,10 +36,10 @@ test('copies modes and links into an empty target, and deletes what an interrupt
 });
 
 test.each([
-  ['volumes/data', 'volumes/pg', 'volumes/pg/base/table', 'aside/pg/new'],
+  ['volumes/data', 'volumes/pg', 'volumes/pg/base/table', 'kept/pg/new'],
   ['volumes/data', 'volumes/data/18/docker', 'volumes/data/18/docker/base/table', null],
-  ['volumes/data/base', 'volumes/data', 'volumes/data/table', 'aside/data/base/table'],
-  ['volumes/data/base/table', 'volumes/pg/new', 'volumes/pg/new', 'aside/new'],
+  ['volumes/data/base', 'volumes/data', 'volumes/data/table', 'kept/data/base/table'],
+  ['volumes/data/base/table', 'volumes/pg/new', 'volumes/pg/new', 'kept/new'],
 ])('copies %s to %s, and keeps the previous data', async (from, to, copied, kept) => {
   write('volumes/pg/new', 'newer');
   expect((await copy(from, to)) !== undefined).toBe(kept !== null);
