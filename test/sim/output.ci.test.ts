@@ -37,7 +37,8 @@ const budgets: readonly (readonly [step: string, linesMax: number, code?: number
   ['h1: diff -f /root/shop/next.yaml', 1, 1],
   ['h1: apply -f /root/shop/next.yaml --no-push --wait', 6],
   ['h1: apply -f /root/shop/next.yaml --no-push', 1],
-  ['h1: service rollback shop-web --wait', 6],
+  // One line names the snapshot that has the data from before the rollout.
+  ['h1: service rollback shop-web --wait', 7],
   ['h1: project restart shop --wait', 8],
   ['h1: project stop shop --wait', 6],
   ['h1: project start shop --wait', 6],

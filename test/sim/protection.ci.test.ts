@@ -77,7 +77,8 @@ const phases = {
   ],
   'path provided': [
     'h2: write /srv/share/file text',
-    'wait: 40s',
+    // A standby that has failed for this long tries again after at most 75 seconds.
+    'wait: 80s',
     'h3: project show share',
     'h1: down share --yes',
   ],

@@ -79,7 +79,8 @@ export const limitedCommands = `
   file/salt git/finish git/ls git/pause git/resume git/sync history/ls history/undo image/find image/ls image/outdated
   image/push image/store image/update instance/exec instance/logs job/history job/ls job/run job/wait log/search
   cluster/live project/show project/variables project/set-variables repository/ls site/show totp/status volume/ls
-  project/rollback project/versions operator/passwd plan/show project/grants project/ground project/ls project/restart
+  project/deployments project/deployment-log project/confirm-deployment project/log-build project/finish-deployment
+  storage/copy project/rollback project/versions operator/passwd plan/show project/grants project/ground project/ls project/restart
   project/start project/stop secret/import secret/ls secret/put secret/renew secret/rm secret/rollback service/exec
   service/load service/logs service/ls service/progress service/ps service/restart service/rm service/rollback service/scale
   service/show service/start service/stop service/update site/add site/hash-password site/ls site/rm storage/discard

@@ -56,6 +56,7 @@ export async function readParams(
     'log/read': [{ request: { kind: 'owners' } }],
     'log/search': [{ tail: 10_000 }],
     'plan/show': [{}, file, { ...file, overwrite: true }],
+    'project/deployments': [{ project: 'shop' }],
     'project/ground': [{ project: 'shop' }],
     'project/host-dirs': [{ project: 'shop' }],
     'project/show': [{ project: 'shop' }],
@@ -66,6 +67,7 @@ export async function readParams(
     'service/logs': services.map((one) => ({ ...one, text: true })),
     'service/show': services,
     'site/show': [{ site: 'blog.test' }],
+    'storage/measure': [{ name: 'none', path: '/srv/none' }],
     'storage/snapshots': [{ name: 'none' }],
   };
 }
@@ -74,6 +76,7 @@ export async function readParams(
 export const readsWithoutObject = [
   'hw/show',
   'invite/watch',
+  'storage/measure',
   'storage/snapshots',
   'system/diff',
   'system/show',
