@@ -1,4 +1,5 @@
 /** `trellis project deployments`, and the operations that record builds and finish deployments. */
+import { resolve } from 'node:path';
 import { z } from 'zod';
 import type { Deployment } from '../../crdt/deployment-records.ts';
 import { isAtOrBelow } from '../../crdt/files/names.ts';
@@ -77,8 +78,9 @@ export function deploymentOperations(deployer: Deployer, tools: HostTools): read
     }),
     handle(commands['storage measure'], (context, { name, path }) => {
       const storage = findStorage(nodeOf(context), name);
-      if (!isAtOrBelow(path, storage.path)) throw invalid(`${path} is not in storage ${name}`);
-      return tools.measureData(storage.path, path);
+      if (!isAtOrBelow(resolve('/', path), storage.path))
+        throw invalid(`${path} is not in storage ${name}`);
+      return tools.measureData(storage.path, resolve('/', path));
     }),
   ];
 }
