@@ -191,6 +191,16 @@ test.each([
   expect(await world.call('desired/apply', paramsOf(after))).toMatchObject({ unused: [] });
 });
 
+test.each(['/etc/passwd', '/srv/trellis/shop/../../../etc/passwd', '/srv/trellis/shop2'])(
+  'the data at %s is not measured, because it is outside the storage',
+  async (path) => {
+    await deploy(named('volumes/data'));
+    await expect(world.call('storage/measure', { name: 'shop', path })).rejects.toMatchObject({
+      code: 'INVALID',
+    });
+  },
+);
+
 test('the outcome of a deployment is no edit that people see or can undo', async () => {
   const history = () => world.call<{ hash: string }[]>('history/ls', { max: 1 });
   const { hash } = await world.call<{ hash: string }>('desired/apply', {
