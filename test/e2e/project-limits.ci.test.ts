@@ -221,7 +221,9 @@ describe('a repository', { timeout: 120_000 }, () => {
     expect(await cluster.bed.host(0).mustExec('trellis exec shop-app -- env')).toContain(
       '=stored-value',
     );
-    await cluster.bed.host(0).mustExec('trellis exec shop-app -- touch /anonymous/rows');
+    await cluster.bed
+      .host(0)
+      .mustExec("trellis exec shop-app -- sh -c 'echo row >/anonymous/rows'");
     expect(await sync(file('init: true'))).toMatch(/is held: \S+ \(\d.*B\) is no longer used/);
     await cluster.ask(0, 'project/confirm-deployment', { project: 'shop' }, 100_000);
     expect(await cluster.bed.host(0).mustExec('trellis exec shop-app -- env')).not.toContain(
