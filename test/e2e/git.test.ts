@@ -289,6 +289,9 @@ volumes: { data: }
       }>(at, 'desired/export', { format: 'json', source: 'notes' });
     host.writeFile('/root/notes.env', 'GREETING=hello\nPOSTGRES_PASSWORD=cedar-finch-8\n');
     await json('project set-variables notes --from-file /root/notes.env');
+    host.writeFile('/root/login', forgeLogin);
+    // The cluster stores this image for another project.
+    await json('project grant notes --image postgres');
     await commit(0);
     await json(`git add notes ${forge.httpUrl('notes')} --credentials-file /root/login`);
     const [first] = await json<{ version: string }[]>('project versions notes');

@@ -16,5 +16,5 @@ test('with updates.check off, the Automation tab waits for "Check now"', async (
   await card.getByRole('button', { name: 'Automatic…' }).waitFor();
   expect(await card.textContent()).toContain('Not checked: updates.check is off');
   await card.getByRole('button', { name: 'Check now' }).click();
-  await expect.poll(() => card.textContent()).toContain('this engine has no registry');
+  await expect.poll(() => card.textContent()).toContain('This engine has no registry');
 });
