@@ -8,7 +8,7 @@ import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
 import { isAtOrBelow } from '../../crdt/files/names.ts';
 import { hex } from '../../crdt/ids.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import type { EnvView } from '../../crdt/model.ts';
+import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import { shellQuote } from '../../crdt/text.ts';
 import { formatBytes } from '../../plugins/shared/sizes.ts';
@@ -16,14 +16,18 @@ import { systemCrypto } from '../crypto.ts';
 import { reasonOf } from '../errors.ts';
 import type { NodeApi } from '../node-api.ts';
 import { callOf } from '../operations/call.ts';
+import { earlierCopies, storageReports } from '../operations/data/earlier-copies.ts';
+import { withFiles } from '../operations/data/inspect-path.ts';
 import { newestReport, reportsOn } from '../operations/data/replicas.ts';
 import type { UnusedFiles } from '../operations/desired/apply-answers.ts';
-import { runOn } from '../operations/find-host.ts';
+import { aliveHosts, runOn } from '../operations/find-host.ts';
 import { declaredVolumes } from '../operations/images/image-config.ts';
-import { nodeOf, type OperationContext } from '../operations/operation.ts';
+import { envDoc, nodeOf, type OperationContext } from '../operations/operation.ts';
 import { viewAfter } from '../operations/planning/plan-after.ts';
 import type { DataSize } from './deployment-answers.ts';
+import { isProject } from './deployments.ts';
 import { differences, losesVolume, type Difference, type Side } from './mounted-data.ts';
+import { viewWithRemoved } from './removed-projects.ts';
 
 export interface DataChange extends UnusedFiles {
   readonly text: string;
@@ -45,7 +49,9 @@ export async function dataChangesOf(
   puts: readonly LeafPut[],
 ): Promise<readonly DataChange[]> {
   const node = nodeOf(context);
-  const [was, now] = [node.envView(), viewAfter(node, puts)];
+  const now = viewAfter(node, puts);
+  const projects = [...now.storage.values()].filter(({ name }) => isProject(now, name));
+  const was = viewWithRemoved(node, projects);
   const sources = new Set([...now.services.values()].map(({ source }) => source));
   const names = [...was.services.values()]
     .filter((one) => sources.has(one.source) && isChanged(was, now, one.name))
@@ -54,7 +60,7 @@ export async function dataChangesOf(
   const [before, after] = await sidesOf(context, was, now, names);
   const stored = differences(before, after, names).map(async (one, index) => {
     const size = index < measuredMax ? await measure(context, one) : unknown;
-    return size.hasData ? describe(one, size.bytes) : [];
+    return size.hasData ? describe(one, size.bytes, isRemoved(node, one.storage)) : [];
   });
   return [...(await Promise.all(stored)).flat(), ...lostVolumes(node, after, names)];
 }
@@ -117,12 +123,41 @@ async function measureOnHost(
   storage: Storage,
   path: string,
 ): Promise<DataSize> {
+  if (isRemoved(nodeOf(context), storage)) return await measureRemoved(context, storage, path);
   const reports = reportsOn(nodeOf(context), storage);
   const { host, row } = newestReport(reports) ?? {};
   // A replica can lag, and its directory is empty if it keeps the data in snapshots.
   if (storage.isExclusive && row?.state !== 'active') return unknown;
   // Without a lease, each host has its own files.
   if (host === undefined || (!storage.isExclusive && reports.length > 1)) return unknown;
+  return await askSize(context, host, storage, path);
+}
+
+function isRemoved(node: NodeApi, storage: Storage | undefined): boolean {
+  return storage !== undefined && !node.envView().storage.has(storage.name);
+}
+
+/** Removed storage has no primary, so any host's files count. */
+async function measureRemoved(
+  context: OperationContext,
+  storage: Storage,
+  path: string,
+): Promise<DataSize> {
+  const node = nodeOf(context);
+  const hosts = await withFiles(context, aliveHosts(node, storage.role), storage.path);
+  const found = await Promise.all(hosts.map((host) => askSize(context, host, storage, path)));
+  if (found.length > 0) return found.find(({ hasData }) => hasData) ?? found[0]!;
+  const reports = await storageReports(context, node);
+  const copies = earlierCopies(reports, storage, node.reader(envDoc(node)));
+  return { hasData: copies.some(({ isEmpty }) => isEmpty !== true), bytes: null };
+}
+
+async function askSize(
+  context: OperationContext,
+  host: Pick<HostView, 'id' | 'name'>,
+  storage: Storage,
+  path: string,
+): Promise<DataSize> {
   const call = callOf('storage/measure', { name: storage.name, path });
   return await runOn(context, host, call).catch((error: unknown) => {
     context.log.info('storage.not-measured', { path, reason: reasonOf(error) });
@@ -130,7 +165,7 @@ async function measureOnHost(
   });
 }
 
-function describe(difference: Difference, bytes: number | null): DataChange {
+function describe(difference: Difference, bytes: number | null, isDown: boolean): DataChange {
   const { kind, service, target, path, instead } = difference;
   const size = bytes === null ? '' : ` (${formatBytes(bytes)})`;
   const common = { path, bytes, key: [kind, path, instead].join(' ') };
@@ -144,11 +179,12 @@ function describe(difference: Difference, bytes: number | null): DataChange {
       : instead === undefined
         ? `${path}${size} is no longer used by ${service}`
         : `${service} now uses ${instead} without the data in ${path}${size}`;
-  const text = `${what}; ${remedyFor(difference)}`;
+  const text = `${what}; ${remedyFor(difference, isDown)}`;
   return { ...common, text, ...(instead !== undefined && { service, instead }) };
 }
 
-function remedyFor({ storage, path, instead = '' }: Difference): string {
+function remedyFor({ storage, path, instead = '' }: Difference, isDown: boolean): string {
+  if (isDown) return 'that data is kept, and is used again if you deploy the previous file';
   const kept = 'that data is kept, and is used again if you undo this change';
   if (storage?.isExclusive !== true || !isAtOrBelow(instead, storage.path)) return kept;
   const parts = [path, instead].map((one) => posix.relative(storage.path, one) || '.');

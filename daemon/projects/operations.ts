@@ -1,6 +1,7 @@
 /** `trellis project deployments`, and the operations that record builds and finish deployments. */
 import { resolve } from 'node:path';
 import { z } from 'zod';
+import { projectsDir } from '../../crdt/compose/project-name.ts';
 import type { Deployment } from '../../crdt/deployment-records.ts';
 import { isAtOrBelow } from '../../crdt/files/names.ts';
 import type { HostId } from '../../crdt/ids.ts';
@@ -10,7 +11,7 @@ import { waitMsMax } from '../cli/flags.ts';
 import { ClusterError, invalid, reasonOf, refuse } from '../errors.ts';
 import { hostNames } from '../host-names.ts';
 import { callOf } from '../operations/call.ts';
-import { findStorage } from '../operations/data/replicas.ts';
+import { storageNotFound } from '../operations/data/replicas.ts';
 import { handle, type ParamsOf } from '../operations/handle.ts';
 import { notFound } from '../operations/only-match.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operations/operation.ts';
@@ -28,6 +29,7 @@ import {
   openDeployment,
 } from './deployments.ts';
 import { finish } from './finish.ts';
+import { viewWithRemoved } from './removed-projects.ts';
 
 const followEveryMs = 300;
 const inProgress: readonly string[] = ['queued', 'building', 'rolling-out'];
@@ -77,7 +79,9 @@ export function deploymentOperations(deployer: Deployer, tools: HostTools): read
       return null;
     }),
     handle(commands['storage measure'], (context, { name, path }) => {
-      const storage = findStorage(nodeOf(context), name);
+      const removed = { name, path: `${projectsDir}/${name}` };
+      const storage = viewWithRemoved(nodeOf(context), [removed]).storage.get(name);
+      if (storage === undefined) throw storageNotFound(name);
       if (!isAtOrBelow(resolve('/', path), storage.path))
         throw invalid(`${path} is not in storage ${name}`);
       return tools.measureData(storage.path, resolve('/', path));

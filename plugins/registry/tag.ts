@@ -35,7 +35,7 @@ export async function tagImage(
   const converted = await convertImage(context.blobs, uploads, digest, architectures);
   const row = { reference: image, ...converted };
   const users = [...node.envView().services.values()].filter((one) => one.image === image);
-  refuseUnrunnable(node, users, new Map([[image, row.platform!]]));
+  refuseUnrunnable(context, users, new Map([[image, row.platform!]]));
   if (dryRun) return row;
   await copyToOtherHost(context, row.manifest as Hash);
   const added = await withImagePorts(context, [putOf(node, row)]);

@@ -47,6 +47,11 @@ export async function launch(
   return ended;
 }
 
+/** Stops the idle shells, so that later commands inherit the current environment of this process. */
+export function endIdleShells(): void {
+  for (const shell of idle.splice(0)) shell.end();
+}
+
 class Shell {
   readonly #child: ChildProcessByStdio<Writable, Readable, Readable>;
   /** A random end-of-output marker, so that no command's output can contain it. */

@@ -75,10 +75,12 @@ async function fetchUpdate(
   const users = [...node.envView().services.values()].filter((one) => one.image === image);
   const own = users.filter(({ source }) => source === project);
   const force = `; to update it anyway, run \`trellis image update ${project} --force\``;
+  // A Git project has no file to apply.
+  const withPull = node.envView().gitProjects?.has(project) !== true;
   if (image.includes('@')) return 'its file names a digest';
   if (!own.some(({ isEnabled }) => isEnabled)) return 'its services are stopped';
   if (stored !== undefined && own.length < users.length)
-    return 'another project uses the same tag; give each its own, or update both with `trellis apply --pull`';
+    return `another project uses the same tag; give each its own${withPull ? ', or update both with `trellis apply --pull`' : ''}`;
   if (!row.isFromRegistry && !isForced)
     return `the registry does not have the running image, which may be a local build${force}`;
   const isSafe = isForced || hasVersionTag(image);
@@ -93,7 +95,7 @@ async function fetchUpdate(
   const fetched = await runOn(context, registryHost(context), call);
   const next = { ...fetched, reference: image, manifest: fetched.manifest as Hash };
   if (stored.platform !== undefined && next.platform !== stored.platform)
-    return 'it is for another platform; run `trellis apply --pull`';
+    return `it is for another platform; ${withPull ? 'run `trellis apply --pull`' : 'commit another tag'}`;
   if (!isSafe && (await readConfig(context, next, declaredMajors)) !== majors)
     return `the new image has another major version${force}`;
   return [...(await withImagePorts(context, [putOf(node, next)]))];

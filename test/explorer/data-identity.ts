@@ -39,11 +39,6 @@ export class DataIdentity {
     this.#requestedMs = atMs;
   }
 
-  /** Notes that the project was removed. Trellis does not compare the next deployment with it. */
-  noteRemoval(): void {
-    this.#writtenMs = Number.POSITIVE_INFINITY;
-  }
-
   /** Records the start of a command with `--yes`. Returns a function that takes its plan and its output. */
   consent(line: string): (text: string) => void {
     const consent: Consent = { text: null, left: [] };

@@ -124,8 +124,6 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
     secret.record(line, input, result.code === 0 && wasAlone && isAlone());
     secret.mayBeLost ||= mayHaveActed && /^(leave|host remove) .*--force\b/.test(line);
   }
-  if (mayHaveActed && line.startsWith('down '))
-    for (const { identity } of named) identity.noteRemoval();
   recordSetting(run, line, result.code === 0 && wasAlone && isAlone());
   const removed = state.host(removedBy(line));
   if (result.code === 0 && removed?.isMember === true)

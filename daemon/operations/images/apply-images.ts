@@ -140,7 +140,7 @@ export async function imagesOf(
     context.progress(engineUnreachable);
     isLookedFor = false;
   }
-  refuseUnrunnable(node, file.services, platforms);
+  refuseUnrunnable(context, file.services, platforms);
   for (const words of platformWarnings(node, file.services, platforms))
     context.progress(
       context.editing?.commit

@@ -67,7 +67,7 @@ export async function importImages(
   const platforms = rows.flatMap(({ reference, platform }) =>
     platform === undefined ? [] : [[reference, platform] as const],
   );
-  refuseUnrunnable(node, file.services, new Map(platforms));
+  refuseUnrunnable(context, file.services, new Map(platforms));
   // If hosts will pull an image themselves by its multi-platform digest, remove the cluster's copy, which is built for
   // only one architecture.
   const carried = [...versions.keys()].filter((image) => node.envView().images.has(image));

@@ -14,6 +14,7 @@ import {
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { regularMembers } from '../../exclusive/members.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 
 /**
  * The feature level from which a service can be pinned to a multi-platform digest, so that each host pulls the image
@@ -71,10 +72,11 @@ export function haveMixedArchitectures(node: NodeApi, hosts: readonly HostView[]
  * known.
  */
 export function refuseUnrunnable(
-  node: NodeApi,
+  context: OperationContext,
   services: readonly ImageUser[],
   platforms: ReadonlyMap<string, string>,
 ): void {
+  const [node, isFromGit] = [nodeOf(context), context.editing?.commit !== undefined];
   const faults = services.flatMap((service) => {
     const platform = platforms.get(service.image) ?? service.platform;
     const hosts = hostsFor(node, [service]);
@@ -86,9 +88,10 @@ export function refuseUnrunnable(
     return `${service.name} needs ${architectureIn(platform)}, but ${formatArchitectures(reported)}`;
   });
   if (faults.length === 0) return;
+  const pull = isFromGit ? '' : ', or check the registry again with `trellis apply --pull`';
   throw new ClusterError('CONFLICT', {
     reason: faults.join('; '),
-    todo: 'build or choose an image for these hosts, or check the registry again with `trellis apply --pull`; `platform` in a Compose file selects the architecture',
+    todo: `build or choose an image for these hosts${pull}; \`platform\` in a Compose file selects the architecture`,
   });
 }
 

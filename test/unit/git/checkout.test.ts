@@ -4,10 +4,11 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { Confinement } from '../../../daemon/cli/compose/confinement.ts';
 import { BadCommit, Remote } from '../../../plugins/git/remote.ts';
 import { submodulesOf } from '../../../plugins/git/submodules.ts';
+import { endIdleShells } from '../../../plugins/shared/launcher.ts';
 
 // Trellis runs Git with the default hash of Git 3, and an `ssh` with the options of OpenSSH 8.0 that connects nowhere.
 const original = { ...process.env };
@@ -25,9 +26,12 @@ for command; do :; done
 exec env -u GIT_PROTOCOL sh -c "$command"`,
   { mode: 0o755 },
 );
-Object.assign(process.env, { PATH: `${programs}:${original['PATH']}`, GIT_DEFAULT_HASH: 'sha256' });
+vi.stubEnv('PATH', `${programs}:${process.env['PATH']}`);
+vi.stubEnv('GIT_DEFAULT_HASH', 'sha256');
+endIdleShells();
 afterAll(() => {
-  process.env = original;
+  vi.unstubAllEnvs();
+  endIdleShells();
   rmSync(programs, { recursive: true });
 });
 

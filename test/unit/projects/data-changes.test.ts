@@ -2,8 +2,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { DeploymentRow } from '../../../daemon/projects/deployment-answers.ts';
+import { Chained } from '../../page/chained.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
 
@@ -33,13 +34,13 @@ const kinds = [
     'a renamed volume',
     named('volumes/data'),
     named('volumes/new'),
-    'storage copy shop volumes/data volumes/new',
+    'volumes/new without the data in /srv/trellis/shop/volumes/data',
   ],
   [
     'a renamed service',
     { 'shop-db': own },
     { 'shop-pg': own },
-    'image/shop-db/var_lib_db image/shop-pg/var_lib_db',
+    `image/shop-pg/var_lib_db without the data in ${imageData}`,
   ],
   ["a named volume over an image's", { 'shop-db': own }, named('volumes/data'), imageData],
   [
@@ -68,9 +69,9 @@ const paramsOf = (services: object) => ({
 });
 const deploy = (services: object) =>
   world.call<{ hash: string }>('desired/apply', paramsOf(services));
-const running = () =>
+const running = (cluster = world) =>
   JSON.stringify(
-    [...world.host(0).node.envView().services.values()].map(({ id: _id, ...one }) => one),
+    [...cluster.host(0).node.envView().services.values()].map(({ id: _id, ...one }) => one),
   );
 const latest = async () =>
   (await world.call<DeploymentRow[]>('project/deployments', { project: 'shop' }))[0]!;
@@ -94,16 +95,20 @@ const commands = {
   },
 };
 
-beforeAll(async () => {
-  world = await PageWorld.make('shop', { hostCount: 2, roles: ['web'], startWallMs: Date.now() });
-  world.services.set('runtime', {
+function provideImages({ services }: PageWorld): void {
+  services.set('runtime', {
     imageHints: async (image: keyof typeof volumesOf) => ({
       volumes: volumesOf[image],
       ports: [],
       labels: {},
     }),
   });
-  world.services.set('blobs', { has: () => true, path: () => '/dev/null' });
+  services.set('blobs', { has: () => true, fetch: async () => {}, path: () => '/dev/null' });
+}
+
+beforeAll(async () => {
+  world = await PageWorld.make('shop', { hostCount: 2, roles: ['web'], startWallMs: Date.now() });
+  provideImages(world);
   world.addOperator('robot', [{ right: 'operator' }]);
   const secrets = { 'trellis:token:robot': 'its token' };
   await world.call('secret/import', { secrets });
@@ -156,6 +161,32 @@ describe.each(kinds)('%s', (_kind, before, after, words) => {
     expect(await latest()).toMatchObject({ number: held.number, state: 'rolling-out' });
     expect(running()).not.toBe(was);
   });
+});
+
+test.each(kinds)('a promotion asks before %s', async (_kind, before, after, words) => {
+  const chain = await Chained.make();
+  onTestFinished(() => chain.world.stop());
+  provideImages(chain.world);
+  const stage = (services: object) =>
+    chain.force('desired/apply', { ...paramsOf(services), env: 'staging' });
+  await stage(before);
+  await chain.promote();
+  chain.world.pass(10_000);
+  await stage(after);
+  const was = running(chain.world);
+  expect((await runLine(chain.world, 'promote --dry-run')).output).toContain(words);
+  const declined = await runLine(chain.world, 'promote', { answers: ['y', 'n'] });
+  expect(declined).toMatchObject({ exit: 3, output: expect.stringContaining(words) });
+  expect(running(chain.world)).toBe(was);
+  const done = await runLine(chain.world, 'promote --yes');
+  expect(done).toMatchObject({ exit: 0, output: expect.stringContaining(words) });
+  expect(running(chain.world)).not.toBe(was);
+});
+
+test('the warning names the command that carries the data over', async () => {
+  await deploy(named('volumes/data'));
+  const { output } = await runLine(world, `${applyLine(named('volumes/new'))} --dry-run`);
+  expect(output).toContain('`trellis storage copy shop volumes/data volumes/new`');
 });
 
 test('a confirmation covers no other data change', async () => {
