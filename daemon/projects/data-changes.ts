@@ -91,6 +91,7 @@ async function sidesOf(
   names: readonly string[],
 ): Promise<readonly [Side, Side]> {
   const [was, now] = [new Map<string, readonly string[]>(), new Map<string, readonly string[]>()];
+  const unread = new Set<string>();
   const added = [...after.services.keys()].filter((name) => !before.services.has(name));
   for (const name of [...names, ...added]) {
     const [old, next] = [before.services.get(name), after.services.get(name)];
@@ -103,9 +104,10 @@ async function sidesOf(
     const known = from ?? to;
     was.set(name, known ?? Object.keys(next?.mounts ?? {}));
     if (known) now.set(name, to ?? known);
+    else unread.add(name);
   }
   return [
-    { view: before, declared: was },
+    { view: before, declared: was, unread },
     { view: after, declared: now },
   ];
 }

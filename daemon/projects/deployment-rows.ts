@@ -16,6 +16,7 @@ import {
 import {
   crashingServices,
   deploymentsOf,
+  hasAutomation,
   heldDeployment,
   openDeployment,
   rollbackCommand,
@@ -39,14 +40,15 @@ export function observedState(node: NodeApi, { services }: Deployment): State {
 }
 
 function stateOf(node: NodeApi, deployment: Deployment, nowMs: number): State {
-  const { project, id, trigger, result, isAutomatic } = deployment;
+  const { project, id, trigger, result, operator } = deployment;
   const [latest] = deploymentsOf(node, project).filter(({ isApplied }) => isApplied);
   const isOpen = openDeployment(node, project)?.id === id;
   if (result?.state === 'held' || result?.state === 'confirmed') {
     if (heldDeployment(node, project, trigger)?.id !== id) return 'superseded';
     return result.state === 'held' ? 'held' : 'queued';
   }
-  if (isOpen && (isAutomatic || result !== null)) return 'rolling-out';
+  const isContinued = deployment.isAutomatic ? hasAutomation(node, operator) : result !== null;
+  if (isOpen && isContinued) return 'rolling-out';
   if (latest?.id === id && crashingServices(node, project, nowMs).length > 0) return 'unstable';
   if (isOpen) return observedState(node, deployment);
   return result === null || result.state === 'undoing' ? 'superseded' : result.state;

@@ -23,8 +23,12 @@ export function isProject({ storage }: EnvView, name: string): boolean {
 
 /** Whether the caller is the token with which Git or automatic updates deploy a project. */
 export function isAutomation({ node, caller }: OperationContext): boolean {
-  const secret = `${ownSecretPrefix}token:${caller.session?.operator ?? ''}`;
-  return node?.envView().secrets.has(secret) === true;
+  return node !== null && hasAutomation(node, caller.session?.operator ?? '');
+}
+
+/** False once the repository is removed or automatic updates are turned off. Nothing continues their deployments. */
+export function hasAutomation(node: NodeApi, operator: string): boolean {
+  return node.envView().secrets.has(`${ownSecretPrefix}token:${operator}`);
 }
 
 /** Newest first. */
@@ -52,7 +56,8 @@ export function heldDeployment(
   trigger: Deployment['trigger'],
 ): Deployment | undefined {
   const last = deploymentsOf(node, project).find((one) => one.trigger === trigger);
-  return ['held', 'confirmed'].includes(last?.result?.state ?? '') ? last : undefined;
+  const isHeld = ['held', 'confirmed'].includes(last?.result?.state ?? '');
+  return isHeld && hasAutomation(node, last!.operator) ? last : undefined;
 }
 
 /** Lists the snapshots that hosts have taken before updates of a project, oldest first. */

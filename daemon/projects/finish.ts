@@ -1,11 +1,12 @@
 /** Waits for the outcome of a deployment, undoes an unattended one that fails, and records the result. */
-import { appliedIn, type Deployment } from '../../crdt/deployment-records.ts';
+import { appliedIn, isProgress, type Deployment } from '../../crdt/deployment-records.ts';
 import { waitMsMax } from '../cli/flags.ts';
 import { asClusterError, ClusterError, messageParts, reasonOf } from '../errors.ts';
 import { activeRollouts } from '../health/services/rollout-progress.ts';
 import type { NodeApi, PastEdit } from '../node-api.ts';
 import { callOf } from '../operations/call.ts';
 import { isoOf } from '../operations/format-time.ts';
+import { allPartsOf } from '../operations/history/past-edits.ts';
 import { nodeOf, type OperationContext } from '../operations/operation.ts';
 import { commit, isPlanStale, proposePresent } from '../operations/planning/planning.ts';
 import { waitForServices, watchMsDefault } from '../operations/services/waiting.ts';
@@ -130,6 +131,8 @@ async function undo(
   const edit = deployment && editOf(node, deployment);
   // The containers of a first deployment stay, because they show why it failed.
   if (deployment === undefined || edit === undefined || deployment.isFirst) return '';
+  // Deploying the same version again leaves nothing to undo.
+  if (allPartsOf(node, edit).every((part) => node.past.writes(part).every(isProgress))) return '';
   // That setting protects data that the new version has migrated.
   const services = [...node.envView().services.values()];
   if (services.some((one) => one.source === deployment.project && one.update?.onFailure === 'halt'))

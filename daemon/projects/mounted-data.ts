@@ -12,6 +12,8 @@ import { mountsOf } from '../plan/render/render-settings.ts';
 export interface Side {
   readonly view: EnvView;
   readonly declared: ReadonlyMap<string, readonly string[]>;
+  /** The services whose images this host cannot read. */
+  readonly unread?: ReadonlySet<string>;
 }
 
 export interface Difference {
@@ -82,14 +84,19 @@ export function differences(before: Side, after: Side, names: readonly string[])
     };
     for (const target of new Set([...was, ...now].map((one) => one.target))) {
       const [path, instead] = [resolve(was, target), resolve(now, target)];
-      const [seed, next] = [was, now].map((all) => all.find((one) => one.target === target)?.seed);
       if (path === undefined) continue;
-      if (instead === undefined) {
-        if (kept.every(({ source }) => !isAtOrBelow(path, source)))
-          add('unmounted', target, successorOf(before, after, target));
-      } else if (instead !== path) add('unmounted', target, instead);
-      else if (seed !== undefined && next !== undefined && seed !== next)
-        add('replaced-file', target, next);
+      const seed = was.find((one) => one.target === target)?.seed;
+      // The file may now belong to another service, or have another path in the container.
+      const next = kept.find((one) => one.source === path && (one.seed ?? seed) !== seed)?.seed;
+      if (instead !== undefined && instead !== path) add('unmounted', target, instead);
+      else if (seed !== undefined && next !== undefined) add('replaced-file', target, next);
+      else if (instead === undefined && kept.every(({ source }) => !isAtOrBelow(path, source)))
+        add('unmounted', target, successorOf(before, after, target));
+    }
+    const left = before.unread?.has(service) ? leftImageVolumes(old!, storage, after) : undefined;
+    if (left !== undefined) {
+      const difference = { service, target: '', path: left, storage, instead: undefined };
+      found.set(left, { kind: 'unmounted', ...difference });
     }
     const [from = [], to = from] = [before, after].map(({ declared }) => declared.get(service));
     const [added] = freePaths(to, from);
@@ -97,6 +104,18 @@ export function differences(before: Side, after: Side, names: readonly string[])
       for (const target of freePaths(from, to)) add('moved', target, resolve(now, added));
   }
   return [...found.values()];
+}
+
+/** Returns the directory with all volumes of a service's image, if the service no longer uses that. */
+function leftImageVolumes(
+  old: Service,
+  storage: Storage | undefined,
+  after: Side,
+): string | undefined {
+  const next = after.view.services.get(old.name);
+  const was = mountsOf(old, storage).imageVolumes?.directory;
+  const now = next && mountsOf(next, after.view.storage.get(next.follows ?? '')).imageVolumes;
+  return was === now?.directory ? undefined : was;
 }
 
 /** Returns what a new service, which may be the old one under another name, mounts at the same path. */

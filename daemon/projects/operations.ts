@@ -184,6 +184,7 @@ async function confirm(
     `by ${context.caller.session!.operator}`,
   );
   await deployer.save(context, { ...confirmed, result: { ...confirmed.result!, host: held.host } });
+  if (!noWait) context.progress(`Deploying ${project} (deployment ${held.number})`);
   const check = (): DeploymentRow | null => {
     const row = rowOf(
       deploymentsOf(node, project).find(({ trigger }) => trigger === held.trigger)!,

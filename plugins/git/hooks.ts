@@ -83,7 +83,8 @@ export default defineHooks({
     // With the same subject, a failure soon after a success would count as flapping, and not be sent.
     check(
       'git-failed',
-      (node, git) => (heldOf(node, git) ? null : failureOf(git)),
+      // A hold sets no first failure, and stays the outcome until the confirmed deployment has one.
+      (node, git) => (git.firstFailure === null || heldOf(node, git) ? null : failureOf(git)),
       (git) => `${git.project}@${shortCommit(git.firstFailure ?? '')}`,
     ),
     check('git-stalled', stallOf),

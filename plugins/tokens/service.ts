@@ -47,7 +47,8 @@ export function deployerOf(node: NodeApi): HostView | undefined {
   const plan = node.committedPlan();
   const online = (plan === null || node.exclusion() !== null ? [] : sendersOf(plan.inputs, {}))
     .flatMap(({ id }) => node.hosts().find((host) => host.id === id) ?? [])
-    .filter(isOnline);
+    // A witness holds no leases, even if it has a role.
+    .filter((host) => isOnline(host) && host.meta['witness'] !== 'true');
   return online.find((host) => hostFactOf(node, host)?.engine === 'ok') ?? online[0];
 }
 

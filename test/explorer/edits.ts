@@ -65,7 +65,9 @@ export function dataOf(project: Project, applied: readonly Edit[]): Data | null 
   const isMoved = applied.includes('moved-volume');
   if (volume !== null && !isMoved) return at(`volumes/${volume}`);
   if (!project.features.includes('image-volume') || isSpread(project, applied)) return null;
-  return at(`image/${project.name}-${databaseOf(applied)}/${isMoved ? 'moved' : 'data'}`);
+  // A host that cannot read the image names the directory that has all of its volumes.
+  const [all, own] = [`image/${project.name}-${databaseOf(applied)}`, isMoved ? 'moved' : 'data'];
+  return { id: `${all}/${own}`, name: `${at(all).name}(/${own}|(?= ))` };
 }
 
 /** Only a service without a mount in the project's storage can be spread. */

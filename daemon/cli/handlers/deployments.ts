@@ -1,6 +1,7 @@
 /** Implements `trellis project deployments` with its `--log` and `--confirm`. */
 import { definedFields } from '../../../plugins/shared/defined.ts';
 import { ClusterError } from '../../errors.ts';
+import { warningMark } from '../../operations/wire.ts';
 import type { DeploymentOutput } from '../../projects/deployment-answers.ts';
 import { askForConfirmation } from '../confirm.ts';
 import { plainText } from '../plain-text.ts';
@@ -35,6 +36,11 @@ export async function run(run: Run): Promise<void> {
     const held = await client.call('project/confirm-deployment', { ...named, dryRun: true });
     await askForConfirmation(run, held.dataChanges);
     const confirmed = { ...named, number: held.number, noWait: params['noWait'] === true };
-    show(run, [await client.call('project/confirm-deployment', confirmed, progressHooks(run))]);
+    const hooks = progressHooks(run);
+    // The deployment may take long, or never begin.
+    if (run.options.isConfirmed)
+      for (const text of held.dataChanges) hooks.onProgress?.(warningMark + text);
+    const done = await client.call('project/confirm-deployment', confirmed, hooks);
+    show(run, [run.options.isJson ? done : { ...done, dataChanges: [] }]);
   } else show(run, await client.call('project/deployments', named));
 }

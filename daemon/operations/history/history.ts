@@ -165,7 +165,7 @@ async function undo(
   sessionOf(context, 'history undo');
   const edit = findEdit(node, given.hash);
   refuseClusterEdit(node, edit);
-  if (isOnlyProgress(node, edit))
+  if (allPartsOf(node, edit).every((part) => isOnlyProgress(node, part)))
     refuse('that edit only records the progress of a deployment', 'use `trellis project rollback`');
   if (!isInScope(context, edit)) throw forbidden(context, 'undo edits of other projects');
   const subjects = await subjectsOf(node);

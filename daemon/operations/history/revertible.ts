@@ -4,7 +4,8 @@
  * that it needs. A deleted object is not restored if another object now has its name.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
-import { pointerOf, segmentsOf, type LeafReader } from '../../../crdt/document/leaves.ts';
+import { pointerOf, segmentsOf, withPuts, type LeafReader } from '../../../crdt/document/leaves.ts';
+import { isProblem, objectFromLeaves } from '../../../crdt/kinds/object.ts';
 import { levelPointer } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -36,7 +37,19 @@ export function revertible(
   const toRemove = new Set(
     [...made].filter((object) => !isShared(object, byObject.get(object) ?? [], reader)),
   );
-  const needed = keepNeeded(toRemove, work);
+  // A service that returns to its earlier dependencies no longer needs its current ones.
+  const reverted = (service: Service): Service => {
+    const own = made.has(service.id) ? undefined : byObject.get(service.id);
+    if (own === undefined) return service;
+    const puts = own.map(({ object, pointer, before }) => ({ object, pointer, value: before }));
+    const found = objectFromLeaves(
+      'service',
+      service.id,
+      withPuts(reader.leaves(service.id), puts),
+    );
+    return isProblem(found) ? service : found;
+  };
+  const needed = keepNeeded(toRemove, work, (service) => servicesNeededBy(reverted(service)));
   const isKept = (object: unknown): boolean =>
     made.has(object as ObjectId) && !toRemove.has(object as ObjectId);
   const left = changes.filter(({ object, pointer, now, before }) => {
@@ -93,12 +106,13 @@ function nameOf(pointer: string): string {
 function keepNeeded(
   toRemove: Set<ObjectId>,
   { services, storage, roles }: Workloads,
+  dependenciesOf: (service: Service) => readonly string[],
 ): ReadonlySet<string> {
   const needed = new Set<string>();
   const staying = [...services.values()].filter(({ id }) => !toRemove.has(id));
   // The list grows during the loop, because dependencies have dependencies of their own.
   for (const service of staying) {
-    for (const name of servicesNeededBy(service)) {
+    for (const name of dependenciesOf(service)) {
       const other = services.get(name);
       if (other !== undefined && toRemove.delete(other.id)) staying.push(other);
     }
