@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { Confinement } from '../../../daemon/cli/compose/confinement.ts';
 import { BadCommit, Remote } from '../../../plugins/git/remote.ts';
 import { submodulesOf } from '../../../plugins/git/submodules.ts';
@@ -26,11 +26,12 @@ for command; do :; done
 exec env -u GIT_PROTOCOL sh -c "$command"`,
   { mode: 0o755 },
 );
-vi.stubEnv('PATH', `${programs}:${process.env['PATH']}`);
-vi.stubEnv('GIT_DEFAULT_HASH', 'sha256');
+Object.assign(process.env, { PATH: `${programs}:${original['PATH']}`, GIT_DEFAULT_HASH: 'sha256' });
 endIdleShells();
 afterAll(() => {
-  vi.unstubAllEnvs();
+  // Assigning `process.env` itself would leave the real environment as it is.
+  process.env['PATH'] = original['PATH'];
+  delete process.env['GIT_DEFAULT_HASH'];
   endIdleShells();
   rmSync(programs, { recursive: true });
 });
