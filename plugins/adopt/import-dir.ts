@@ -82,6 +82,8 @@ export async function importDirectories(
       return runOn(step === 'quarantine' ? detached(context) : context, host, call);
     },
   };
+  // A refusal after the copy would come with a restart of the services.
+  context.editing?.review({ message: `import into ${project}`, puts: mounts });
   return await (undo ? restoreOriginals : importCopies)(context, work, given.dryRun);
 }
 

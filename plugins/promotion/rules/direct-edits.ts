@@ -81,7 +81,9 @@ export function beforeEdit(context: OperationContext, edit: Edit): Edit {
       `${warningMark}nothing is added to ${change}, because the command changes no field that can be promoted`,
     );
   // An admin has chosen automatic deployments for this environment, and they cannot answer a question.
-  const override = isAutomation(context) ? '' : confirmUntested(context, untestedIn(node, ruled));
+  // An import moves this environment's own data, which no other environment can test.
+  const isUnasked = isAutomation(context) || call === 'project/import-dir';
+  const override = isUnasked ? '' : confirmUntested(context, untestedIn(node, ruled));
   return { ...edit, message: edit.message + override, puts: [...edit.puts, ...labels] };
 }
 
