@@ -341,7 +341,8 @@ function bindPositionals(command: Command, given: readonly string[]): Record<str
       if (spec.isOptional === true) continue;
       throw usageError(`${spec.name} is required`, words);
     }
-    out[spec.param] = isMany ? values : values[0];
+    const isInteger = spec.kind === 'integer' && /^-?\d{1,15}$/.test(values[0]!);
+    out[spec.param] = isMany ? values : isInteger ? Number(values[0]) : values[0];
   }
   if (at < given.length) throw unexpectedArgument(command, given[at]);
   return out;

@@ -45,7 +45,7 @@ export function protectLiveFiles(
     const copy = `${projectsDir}/${made.name}/${part}`;
     if (hashWith(kept) !== previous)
       notes.push(
-        `${source} has changed and replaces ${copy}, including all that containers wrote to it; their version is kept beside it as .trellis-replaced-${part.split('/').at(-1)}.HASH, and returns if you deploy the previous contents again`,
+        `${source} has changed and replaces ${copy}; what containers wrote to it is kept in that directory, in a file whose name begins with .trellis-replaced-`,
       );
     if (!isSameValue(wanted, kept))
       notes.push(`${copy} gets the new owner or mode that you gave ${source}`);

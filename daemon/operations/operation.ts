@@ -134,6 +134,8 @@ export interface DeploymentDetails {
   readonly warnings: string[];
   snapshot?: string | null;
   commit?: string | null;
+  /** Set by a command that deploys a project's data, with or without a change to its services. */
+  data?: { readonly project: string; readonly plan: readonly string[] };
 }
 
 export interface OperationContext {

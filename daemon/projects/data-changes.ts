@@ -59,8 +59,12 @@ export async function dataChangesOf(
   if (names.length === 0 || ownPreviews.test(context.editing?.call ?? '')) return [];
   const [before, after] = await sidesOf(context, was, now, names);
   const stored = differences(before, after, names).map(async (one, index) => {
-    const size = index < measuredMax ? await measure(context, one) : unknown;
-    return size.hasData ? describe(one, size.bytes, isRemoved(node, one.storage)) : [];
+    const size = index < measuredMax ? await measure(context, one.storage, one.path) : unknown;
+    if (!size.hasData) return [];
+    const { storage, instead = '' } = one;
+    const isInside = index < measuredMax && storage && isAtOrBelow(instead, storage.path);
+    const target = isInside ? await measure(context, storage, instead) : unknown;
+    return describe(one, { bytes: size.bytes, target, isDown: isRemoved(node, storage) });
   });
   return [...(await Promise.all(stored)).flat(), ...lostVolumes(node, after, names)];
 }
@@ -112,7 +116,11 @@ async function sidesOf(
   ];
 }
 
-function measure(context: OperationContext, { storage, path }: Difference): Promise<DataSize> {
+function measure(
+  context: OperationContext,
+  storage: Storage | undefined,
+  path: string,
+): Promise<DataSize> {
   const known = sizes.get(context.signal) ?? new Map<string, Promise<DataSize>>();
   sizes.set(context.signal, known);
   if (!known.has(path))
@@ -167,7 +175,15 @@ async function askSize(
   });
 }
 
-function describe(difference: Difference, bytes: number | null, isDown: boolean): DataChange {
+interface Found {
+  readonly bytes: number | null;
+  /** The data at the path that replaces it. */
+  readonly target: DataSize;
+  readonly isDown: boolean;
+}
+
+function describe(difference: Difference, found: Found): DataChange {
+  const { bytes } = found;
   const { kind, service, target, path, instead } = difference;
   const size = bytes === null ? '' : ` (${formatBytes(bytes)})`;
   const common = { path, bytes, key: [kind, path, instead].join(' ') };
@@ -180,18 +196,25 @@ function describe(difference: Difference, bytes: number | null, isDown: boolean)
       ? `the new image of ${service} no longer keeps its data at ${target}, so it may start without the data in ${path}${size}`
       : instead === undefined
         ? `${path}${size} is no longer used by ${service}`
-        : `${service} now uses ${instead} without the data in ${path}${size}`;
-  const text = `${what}; ${remedyFor(difference, isDown)}`;
+        : `${service} switches to ${instead}${contentsOf(found.target)} without the data in ${path}${size}`;
+  const text = `${what}; ${remedyFor(difference, found)}`;
   return { ...common, text, ...(instead !== undefined && { service, instead }) };
 }
 
-function remedyFor({ storage, path, instead = '' }: Difference, isDown: boolean): string {
+function contentsOf({ hasData, bytes }: DataSize): string {
+  if (!hasData) return ', which is empty,';
+  return bytes === null ? '' : `, which has its own data (${formatBytes(bytes)}),`;
+}
+
+function remedyFor({ storage, path, instead = '' }: Difference, { target, isDown }: Found): string {
   if (isDown) return 'that data is kept, and is used again if you deploy the previous file';
   const kept = 'that data is kept, and is used again if you undo this change';
   if (storage?.isExclusive !== true || !isAtOrBelow(instead, storage.path)) return kept;
+  if (target.hasData && target.bytes !== null) return kept;
   const parts = [path, instead].map((one) => posix.relative(storage.path, one) || '.');
   const copy = ['trellis storage copy', ...[storage.name, ...parts].map(shellQuote)].join(' ');
-  return `${kept}; to carry it over, first run \`trellis project stop ${shellQuote(storage.source)} --wait\` and \`${copy}\``;
+  const project = shellQuote(storage.source);
+  return `${kept}; to carry it over, first run \`trellis project stop ${project} --wait\` and \`${copy}\`, then deploy, and run \`trellis project start ${project}\``;
 }
 
 /** A service without storage has its image's volumes in Docker, on each of its hosts. */

@@ -177,10 +177,11 @@ export class Deploying {
     const { plan, warnings } = planOf(nodeOf(context), edit, fields.services ?? []);
     const isApply = context.editing?.call === 'desired/apply';
     const build = isApply ? this.#deployer.builds.find(context, project) : undefined;
+    const { data, ...details } = this.details;
     const all = {
-      ...this.details,
+      ...details,
       ...fields,
-      plan,
+      plan: data?.plan ?? plan,
       message: edit.message,
       warnings: [...new Set([...this.details.warnings, ...warnings])],
     };
@@ -203,7 +204,9 @@ export class Deploying {
       await this.#deployer.log(context, this.#undone, ['undoing the deployment', ...notes]);
       return await saveWith(statePuts(context, this.#undone, edit));
     }
-    const records = [...deployedBy(node, edit)]
+    const { data } = this.details;
+    const ofData = data === undefined ? [] : [[data.project, []] as const];
+    const records = [...new Map<string, readonly string[]>([...ofData, ...deployedBy(node, edit)])]
       .filter(([project]) => this.started.every((one) => one.project !== project))
       .map(([project, services]) =>
         this.#recordOf(edit, project, { services, dataChanges, isApplied: true }),

@@ -18,6 +18,7 @@ import {
   deploymentsOf,
   hasAutomation,
   heldDeployment,
+  lastApplied,
   openDeployment,
   rollbackCommand,
   snapshotOf,
@@ -62,9 +63,18 @@ export function deploymentRow(node: NodeApi, deployment: Deployment, nowMs: numb
     `see \`${logCommand(deployment)}\``,
     ...(snapshot === null ? [] : [restoreAdvice(deployment, snapshot)]),
   ].join('; ');
+  const isStopped =
+    lastApplied(node, project)?.id === deployment.id &&
+    node
+      .envView()
+      .services.values()
+      .some(({ source, isEnabled }) => source === project && !isEnabled);
   const todos: Partial<Record<State, string>> = {
     held: `to deploy it, run \`${confirmCommand(project)}\``,
     unstable: `to undo it, run \`${rollbackCommand(deployment)}\``,
+    ...(isStopped && {
+      deployed: `some of its services are stopped; to start them, run \`trellis project start ${project}\``,
+    }),
     failed: failure,
     'rolled-back': failure,
   };

@@ -1,5 +1,6 @@
 /** Waits for the outcome of a deployment, undoes an unattended one that fails, and records the result. */
 import { appliedIn, isProgress, type Deployment } from '../../crdt/deployment-records.ts';
+import type { EnvView } from '../../crdt/model.ts';
 import { waitMsMax } from '../cli/flags.ts';
 import { asClusterError, ClusterError, messageParts, reasonOf } from '../errors.ts';
 import { activeRollouts } from '../health/services/rollout-progress.ts';
@@ -151,6 +152,12 @@ async function undo(
   }
 }
 
+function runsToCompletion({ services }: EnvView, name: string): boolean {
+  const { run, restart } = services.get(name) ?? {};
+  const isAwaited = services.values().some(({ waitFor }) => waitFor?.[name] === 'done');
+  return run === 'once' || restart === 'never' || isAwaited;
+}
+
 /** Returns what migrations and failed containers have printed, before an undo replaces them. */
 async function outputOf(
   context: OperationContext,
@@ -158,9 +165,7 @@ async function outputOf(
   failure: Failure | null,
 ): Promise<readonly string[]> {
   const node = nodeOf(context);
-  const jobs = deployment.services.filter(
-    (one) => node.envView().services.get(one)?.run === 'once',
-  );
+  const jobs = deployment.services.filter((name) => runsToCompletion(node.envView(), name));
   const read = async (service: string): Promise<readonly string[]> => {
     const lines: string[] = [];
     const send = async (message: unknown): Promise<void> => {

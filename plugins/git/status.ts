@@ -38,7 +38,7 @@ export function holdOf(view: EnvView, { project, paused }: GitProject): GitRow['
   if (paused !== null)
     return {
       text: `deployment of ${project} from Git is paused: ${paused}`,
-      todo: `run \`trellis git resume ${project}\``,
+      todo: `once the branch has what should run, run \`trellis git resume ${project}\``,
     };
   const drift = driftOf(view, project);
   if (drift.length === 0) return null;

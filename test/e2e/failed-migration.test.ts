@@ -1,5 +1,6 @@
 /** Tests the recovery from an update whose migration job succeeds, but whose application then fails. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { DeploymentRow } from '../../daemon/projects/deployment-answers.ts';
 import { TestCluster, type CliResult } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 
@@ -69,4 +70,17 @@ it("a failed migration's error is in the log, and one command returns both code 
   expect(await run(`${command} --wait --yes`)).toContain('restored snapshot');
   expect(schema()).toMatch(/^1+$/);
   expect(await run('exec notes-app -- cat /tag')).toBe('1');
-}, 240_000);
+
+  // The code is the same now, so only the data returns.
+  expect(await run(`${command} --wait --yes`)).toContain('restored snapshot');
+  const [last, previous] = await cluster.json<DeploymentRow[]>(0, [
+    'project',
+    'deployments',
+    'notes',
+  ]);
+  for (const one of [last, previous])
+    expect(one).toMatchObject({
+      trigger: 'rollback',
+      message: expect.stringContaining('snapshot'),
+    });
+}, 300_000);

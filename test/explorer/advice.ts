@@ -11,7 +11,7 @@ import { Violation, type HostState } from './state.ts';
 /** The sentence around these commands says on which host to run them. */
 const forOtherHost = /^(leave|join|init|invite|lease yield(?! --undo))\b/;
 /** A data change offers these to an operator who wants the data at its new place. */
-const carriesData = /^(project stop|storage copy) /;
+const carriesData = /^(project (stop|start)|storage copy) /;
 /** How long a database may take to start after the command that was meant to start it. */
 const startMsMax = 30_000;
 /** How many causes of one outage are dealt with in turn. */

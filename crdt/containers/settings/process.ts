@@ -67,7 +67,7 @@ export const processSettings = {
     privilege: 'none',
   },
   carries: {
-    title: 'distributed files',
+    title: 'mounted files',
     about:
       'Read-only files that are copied to every host that runs the service. Maps each container path to the hash of a packed file or directory. `trellis apply` sets this field for Compose files.',
     example: '{ /etc/app.conf: 5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6ef }',

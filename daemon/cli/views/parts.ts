@@ -137,7 +137,9 @@ export function summaryLines(plan: PlanAnswer, style: Style): string[] {
   const others =
     unchanged === 0
       ? []
-      : [`${count(unchanged, 'service')} ${unchanged === 1 ? 'is unchanged' : 'are unchanged'}`];
+      : [
+          `${count(unchanged, 'other service')} ${unchanged === 1 ? 'is unchanged' : 'are unchanged'}`,
+        ];
   return [...others, style.bold(summary)];
 }
 

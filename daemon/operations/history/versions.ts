@@ -81,8 +81,11 @@ async function rollBack(
   const { project, current } = history;
   const { version, undone, commit } = await rollbackTarget(node, history, given);
   const { snapshot, notes } = await previewData(context, project, undone, given);
-  if (context.editing) context.editing.deploying.details.commit = commit;
   const fileName = `version ${version.edit.hash.slice(0, 12)}`;
+  const target = given.withData ? `${fileName} and snapshot ${snapshot}` : fileName;
+  const data = { project, plan: [`the services stop, and start again with ${target}`] };
+  if (context.editing)
+    Object.assign(context.editing.deploying.details, { commit }, given.withData && { data });
   const state = restoredState(view, current, version.after, given.keepSecrets);
   const extraPuts = await extraPutsOf(context, project, state);
   const texts = { text: fileText(state), was: fileText(current) };
@@ -110,7 +113,7 @@ async function rollBack(
     hasImages: true,
     beforeWrite: ({ puts }) => {
       for (const text of kept) context.progress(`${warningMark}${text}`);
-      const message = `roll back project ${project} to ${fileName}`;
+      const message = `roll back project ${project} to ${target}`;
       return { message, isAtomic: true, puts: [...puts, ...rolledBackPuts(node, puts)] };
     },
   });

@@ -84,7 +84,7 @@ async function request(
   return noWait ? gitRow(node, project) : await waitForOutcome(context, project);
 }
 
-/** Waits until the latest request is answered. Throws DEPLOYMENT_FAILED unless its commit is applied. */
+/** Waits until the latest request is answered. Throws DEPLOYMENT_HELD or DEPLOYMENT_FAILED unless its commit is applied. */
 export function waitForOutcome(context: OperationContext, project: string): Promise<GitRow> {
   const node = nodeOf(context);
   let shown = '';
@@ -93,10 +93,13 @@ export function waitForOutcome(context: OperationContext, project: string): Prom
     if (work?.step && work.step !== shown) reportStep(context, (shown = work.step));
     const isAnswered = git.outcome?.[1] === git.request;
     const stall = work === undefined || work.request === git.request ? stallOf(node, git) : null;
-    const problem =
-      holdOf(node.envView(), git) ?? (isAnswered ? (heldOf(node, git) ?? failureOf(git)) : stall);
+    const held = isAnswered ? heldOf(node, git) : null;
+    const problem = holdOf(node.envView(), git) ?? held ?? (isAnswered ? failureOf(git) : stall);
     if (problem !== null)
-      throw new ClusterError('DEPLOYMENT_FAILED', { reason: problem.text, todo: problem.todo });
+      throw new ClusterError(problem === held ? 'DEPLOYMENT_HELD' : 'DEPLOYMENT_FAILED', {
+        reason: problem.text,
+        todo: problem.todo,
+      });
     const state = appliedState(node, project);
     return isAnswered ? { ...gitRow(node, project), state, problem: null } : null;
   };

@@ -37,7 +37,7 @@ test('a plan has one line per service and ends with the command that applies it'
   expect(stdout.trimEnd().split('\n')).toEqual([
     'cache  moves h1 → h3           h1 is drained',
     'site   image demo/site:1 → :2  1 instance, start-first',
-    '27 services are unchanged',
+    '27 other services are unchanged',
     '1 instance is recreated; no downtime',
     '',
     'Run `trellis plan apply 3c0ffee12345` to apply this plan.',

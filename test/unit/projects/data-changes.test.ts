@@ -34,13 +34,13 @@ const kinds = [
     'a renamed volume',
     named('volumes/data'),
     named('volumes/new'),
-    'volumes/new without the data in /srv/trellis/shop/volumes/data',
+    'volumes/new, which has its own data (42 MB), without the data in /srv/trellis/shop/volumes/data',
   ],
   [
     'a renamed service',
     { 'shop-db': own },
     { 'shop-pg': own },
-    `image/shop-pg/var_lib_db without the data in ${imageData}`,
+    `image/shop-pg/var_lib_db, which has its own data (42 MB), without the data in ${imageData}`,
   ],
   ["a named volume over an image's", { 'shop-db': own }, named('volumes/data'), imageData],
   [
@@ -183,10 +183,29 @@ test.each(kinds)('a promotion asks before %s', async (_kind, before, after, word
   expect(running(chain.world)).not.toBe(was);
 });
 
-test('the warning names the command that carries the data over', async () => {
+test('the warning names the commands that carry the data over, until the new place has data', async () => {
   await deploy(named('volumes/data'));
-  const { output } = await runLine(world, `${applyLine(named('volumes/new'))} --dry-run`);
-  expect(output).toContain('`trellis storage copy shop volumes/data volumes/new`');
+  const warning = async (part: string) =>
+    (await runLine(world, `${applyLine(named(part))} --dry-run`)).output;
+  expect(await warning('volumes/empty')).toMatch(
+    /which is empty.*`trellis storage copy shop volumes\/data volumes\/empty`.*`trellis project start shop`/s,
+  );
+  expect(await warning('volumes/new')).not.toContain('storage copy');
+});
+
+test('a deployment is shown by its number, and says that its services are stopped', async () => {
+  await world.call('desired/apply', {
+    ...paramsOf(named('volumes/data', { env: { B: '1' } })),
+    wait: true,
+  });
+  const line = `project deployments shop ${(await latest()).number}`;
+  expect((await runLine(world, line)).output).not.toContain('project start');
+  await runLine(world, 'project stop shop --yes');
+  onTestFinished(async () => void (await runLine(world, 'project start shop')));
+  expect(await runLine(world, line)).toMatchObject({
+    exit: 0,
+    output: expect.stringContaining('`trellis project start shop`'),
+  });
 });
 
 test('a confirmation covers no other data change', async () => {
