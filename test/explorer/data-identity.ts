@@ -18,6 +18,7 @@ export class DataIdentity {
   edits: readonly Edit[] = [];
   readonly #project: Project;
   #consents: Consent[] = [];
+  #lastUsed: { readonly consent: Consent; readonly left: Data } | undefined;
   /** When the first write was acknowledged since the database began to use its data. */
   #writtenMs = Number.POSITIVE_INFINITY;
   #requestedMs = Number.POSITIVE_INFINITY;
@@ -65,6 +66,11 @@ export class DataIdentity {
     if (hadData && consent === undefined)
       throw this.#violation(before, 'no command with --yes has named it');
     if (hadData && consent?.text === null) consent.left.push(before);
+    // A failover in the middle of a rollout starts the previous version, and the same rollout then leaves its data again.
+    const last = this.#lastUsed;
+    if (consent === undefined && last !== undefined && last.left.id === this.data?.id)
+      this.#consents.push(last.consent);
+    this.#lastUsed = consent && { consent, left: before };
     // A version that fails is tried again, and one that is spread runs beside its predecessor for a while.
     if (!mayBeUndone(edits) && this.data !== null)
       this.#consents = this.#consents.filter((one) => one !== consent);

@@ -6,6 +6,8 @@ export class Secret {
   readonly name: string;
   /** Set once the operator has given up a host or its vault. */
   mayBeLost = false;
+  /** Set if the secret's file is committed, so that any deployment from Git can bring back its first value. */
+  isCommitted = false;
   readonly #project: string;
   /** The values that the secret can have. There are several after a change with an uncertain outcome. */
   #current: readonly string[] = [firstPassword];
@@ -39,6 +41,7 @@ export class Secret {
 
   /** Returns what is wrong with the value that the database reads, or null. */
   problemWith(value: string | undefined): string | null {
+    if (this.isCommitted && value === firstPassword) return null;
     if (value === undefined || this.mayBeLost || this.#current.includes(value)) return null;
     return `${this.name} is '${value}' instead of '${this.#current.join("' or '")}'`;
   }

@@ -23,10 +23,11 @@ export function editFiles(
 
 export function pushCommit(run: Run, edits: readonly Edit[]): boolean {
   const { state, cluster, operator } = run;
-  const { project, identity } = run.clients[0]!;
+  const { project, identity, secret } = run.clients[0]!;
   if (!state.setup.extras.includes('pushes')) return false;
   identity.noteRequest(cluster.nowMs());
   state.autoUpdated.add(project.name);
+  secret.isCommitted = true;
   cluster.pushCommit!(operator.filesOf(project, edits));
   return true;
 }
