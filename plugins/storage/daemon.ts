@@ -36,6 +36,7 @@ function plannedImages(node: NodeApi, storage: string): PlannedImages {
       // A new command, variable or job can migrate the data of a project too.
       ...(deployment === undefined ? [] : [['(all)', revisions.join()] as const]),
     ]),
+    earlierSnapshot: deployment?.earlierSnapshot ?? '',
     isRollback: open !== undefined && (open.trigger === 'rollback' || open.result !== null),
     label: latest === 0 ? '' : updateLabel(latest),
   };

@@ -84,3 +84,18 @@ it("a failed migration's error is in the log, and one command returns both code 
       message: expect.stringContaining('snapshot'),
     });
 }, 300_000);
+
+it('a deployment that only adds a migration takes a snapshot', async () => {
+  const host = cluster.bed.host(0);
+  const run = (line: string) => host.mustExec(`trellis ${line} 2>&1`);
+  await apply(1, '--overwrite');
+  const rows = '/srv/trellis/notes/volumes/data/rows';
+  host.writeFile(rows, 'all');
+  const job = `  purge: { image: 'notes:1', command: [sh, -c, 'echo none >/data/rows; echo purged'], restart: 'no', volumes: ['data:/data'] }\n`;
+  host.writeFile('/root/compose.yaml', composeFile(1).replace('  app:\n', `${job}$&`));
+  const [, number] = /deployment (\d+)/.exec(await run('apply -f /root/compose.yaml --wait')) ?? [];
+  expect(host.readFile(rows)).toBe('none\n');
+  expect(await run(`project deployments notes ${number} --log`)).toContain('| purged');
+  await run(`project rollback notes --before ${number} --with-data --wait --yes`);
+  expect(host.readFile(rows)).toBe('all');
+}, 240_000);

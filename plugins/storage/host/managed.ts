@@ -16,6 +16,7 @@ import { reasonOf } from '../../shared/reason.ts';
 import { withView, type StorageView } from './backup-view.ts';
 import { ImageRecord, type PlannedImages } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
+import { snapshotId } from './btrfs/snapshots.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { CopyError, notActive } from './copy-error.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
@@ -296,12 +297,14 @@ export class ManagedStorage {
   async beforeUpdate(instances: readonly DesiredInstance[], planned: PlannedImages): Promise<void> {
     if (this.snapshots === undefined) return;
     const isUpdate = await this.#images.update(this.desired.path, instances, planned);
-    const { label } = planned;
+    const { label, earlierSnapshot = '' } = planned;
     // Later steps of a rollout, and its rollback, would otherwise displace the snapshot from before its first step.
     const recentMs = this.#parts.context.clock.wallMs() - updateSnapshotGapMs;
     const isTaken =
       label !== '' &&
-      this.snapshots.beforeUpdates.some((one) => one.label === label && one.atMs > recentMs);
+      this.snapshots.beforeUpdates.some(
+        (one) => one.label === label && one.atMs > recentMs && snapshotId(one) > earlierSnapshot,
+      );
     if (isUpdate && !isTaken && planned.isRollback !== true && this.desired.epoch !== null)
       await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update', label));
   }

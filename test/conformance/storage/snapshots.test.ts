@@ -144,10 +144,10 @@ test('keeps the base for a former primary that reports no storage while it boots
 
 test('takes one snapshot per rollout, even if only a service without a mount gets a new image', async () => {
   const a = await rig.addHost('aaaa');
-  const update = (job: string, db: string, label: string) =>
+  const update = (job: string, db: string, label: string, earlierSnapshot = '') =>
     a.running!.beforeUpdate(
       { instances: [{ service: 'db', image: db, mounts: [{ source: a.path }] }] } as never,
-      () => ({ images: new Map([['migrate', job]]), label }),
+      () => ({ images: new Map([['migrate', job]]), label, earlierSnapshot }),
     );
   const reported = () => a.row()?.updateSnapshots?.map(({ label }) => label);
   await rig.begin(a);
@@ -159,6 +159,9 @@ test('takes one snapshot per rollout, even if only a service without a mount get
   for (const db of ['db:2', 'db:1']) await update('job:2', db, 'update-7');
   await update('job:3', 'db:1', 'update-9');
   expect(reported()).toEqual(['update-7', 'update-9']);
+  // A deployment that only adds a job has no rollout.
+  await update('job:4', 'db:1', 'update-9', a.row()!.updateSnapshots!.at(-1)!.id);
+  expect(reported()).toEqual(['update-7', 'update-9', 'update-9']);
 });
 
 test('takes a snapshot before a service switches to a new image', async () => {

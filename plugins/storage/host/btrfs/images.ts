@@ -11,6 +11,8 @@ export interface PlannedImages {
   readonly images: ReadonlyMap<string, string>;
   /** The snapshot label that identifies their latest rollout, or '' if there was none. */
   readonly label: string;
+  /** The ID of the last snapshot that preceded the project's current deployment. One without a rollout has no new label. */
+  readonly earlierSnapshot?: string;
   /** Set during a rollback, which needs the snapshot from before the update and not one of the migrated data. */
   readonly isRollback?: boolean;
 }
