@@ -524,6 +524,8 @@ function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
     return '{file} was not applied: {reason}; nothing was changed';
   if (code === 'DISK_FULL' && details['isApplied'] === true)
     return 'cannot write to {dir}; the change is in effect, but is lost if this host restarts before it has reached another host: free up disk space';
+  if (code === 'REFUSED_UNCONFIRMED' && details['isDeclined'] === true)
+    return '{action} was canceled';
   if (code === 'REFUSED_UNCONFIRMED' && 'flags' in details)
     return '{action} requires confirmation; run it again with {flags}';
   const { image, problem } = details;

@@ -30,6 +30,7 @@ export async function askForConfirmation(
       action,
       plan: losses,
       ...(flags && { flags }),
+      ...(run.terminal.isInTty && { isDeclined: true }),
     });
 }
 

@@ -45,7 +45,7 @@ export function protectLiveFiles(
     const copy = `${projectsDir}/${made.name}/${part}`;
     if (hashWith(kept) !== previous)
       notes.push(
-        `${source} has changed and replaces ${copy}; what containers wrote to it is kept in that directory, in a file whose name begins with .trellis-replaced-`,
+        `${source} has changed and replaces ${copy}; anything that containers wrote to it is kept in that directory, in a file whose name begins with .trellis-replaced-`,
       );
     if (!isSameValue(wanted, kept))
       notes.push(`${copy} gets the new owner or mode that you gave ${source}`);

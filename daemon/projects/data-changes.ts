@@ -26,7 +26,14 @@ import { envDoc, nodeOf, type OperationContext } from '../operations/operation.t
 import { viewAfter } from '../operations/planning/plan-after.ts';
 import type { DataSize } from './deployment-answers.ts';
 import { isProject } from './deployments.ts';
-import { differences, losesVolume, type Difference, type Side } from './mounted-data.ts';
+import {
+  dataDirectoryOf,
+  dataVariable,
+  differences,
+  losesVolume,
+  type Difference,
+  type Side,
+} from './mounted-data.ts';
 import { viewWithRemoved } from './removed-projects.ts';
 
 export interface DataChange extends UnusedFiles {
@@ -83,7 +90,15 @@ function isChanged(before: EnvView, after: EnvView, name: string): boolean {
   const dataOf = (view: EnvView, service: Service | undefined): string => {
     const { follows, mounts, imageVolumes, keeps, carries, ...rest } = service ?? ({} as Service);
     const others = [rest.hostPaths, rest.networkVolumes, rest.tmpfs, imageOf(view, service)];
-    return JSON.stringify([follows, mounts, imageVolumes, keeps, carries, others]);
+    return JSON.stringify([
+      follows,
+      mounts,
+      imageVolumes,
+      keeps,
+      carries,
+      others,
+      dataDirectoryOf(service),
+    ]);
   };
   return dataOf(before, was) !== dataOf(after, now);
 }
@@ -191,12 +206,13 @@ function describe(difference: Difference, found: Found): DataChange {
     const text = `${service} has written to ${target}${size}, which the new file replaces; the written file is kept, and returns if you deploy the previous file again`;
     return { ...common, service, text };
   }
-  const what =
-    kind === 'moved'
-      ? `the new image of ${service} no longer keeps its data at ${target}, so it may start without the data in ${path}${size}`
-      : instead === undefined
-        ? `${path}${size} is no longer used by ${service}`
-        : `${service} switches to ${instead}${contentsOf(found.target)} without the data in ${path}${size}`;
+  const lost = `without the data in ${path}${size}`;
+  const switched = `${service} switches to ${instead}${contentsOf(found.target)} ${lost}`;
+  const what = {
+    moved: `the new image of ${service} no longer keeps its data at ${target}, so it may start ${lost}`,
+    redirected: `${dataVariable} of ${service} names another directory, so it may start ${lost}`,
+    unmounted: instead === undefined ? `${path}${size} is no longer used by ${service}` : switched,
+  }[kind];
   const text = `${what}; ${remedyFor(difference, found)}`;
   return { ...common, text, ...(instead !== undefined && { service, instead }) };
 }
@@ -210,7 +226,8 @@ function remedyFor({ storage, path, instead = '' }: Difference, { target, isDown
   if (isDown) return 'that data is kept, and is used again if you deploy the previous file';
   const kept = 'that data is kept, and is used again if you undo this change';
   if (storage?.isExclusive !== true || !isAtOrBelow(instead, storage.path)) return kept;
-  if (target.hasData && target.bytes !== null) return kept;
+  const isNested = isAtOrBelow(instead, path) || isAtOrBelow(path, instead);
+  if (isNested || (target.hasData && target.bytes !== null)) return kept;
   const parts = [path, instead].map((one) => posix.relative(storage.path, one) || '.');
   const copy = ['trellis storage copy', ...[storage.name, ...parts].map(shellQuote)].join(' ');
   const project = shellQuote(storage.source);

@@ -17,8 +17,8 @@ export interface Side {
 }
 
 export interface Difference {
-  /** `moved`: the data stays mounted, but the image expects it at another path. */
-  readonly kind: 'unmounted' | 'replaced-file' | 'moved';
+  /** With `moved` and `redirected`, the data stays mounted, but the image or a variable names another path. */
+  readonly kind: 'unmounted' | 'replaced-file' | 'moved' | 'redirected';
   readonly service: string;
   /** The path in the container. */
   readonly target: string;
@@ -102,8 +102,22 @@ export function differences(before: Side, after: Side, names: readonly string[])
     const [added] = freePaths(to, from);
     if (added !== undefined)
       for (const target of freePaths(from, to)) add('moved', target, resolve(now, added));
+    const [used = from[0], wanted = to[0]] = [before, after].map(({ view }) =>
+      dataDirectoryOf(view.services.get(service)),
+    );
+    const isNamed = [old, after.view.services.get(service)].some(dataDirectoryOf);
+    if (isNamed && used && wanted && resolve(was, used) !== resolve(now, wanted))
+      add('redirected', used, resolve(now, wanted));
   }
   return [...found.values()];
+}
+
+/** PostgreSQL creates an empty database in the directory that this variable names. */
+export const dataVariable = 'PGDATA';
+
+export function dataDirectoryOf(service: Service | undefined): string | undefined {
+  const path = service?.env[dataVariable];
+  return path?.startsWith('/') ? posix.resolve(path) : undefined;
 }
 
 /** Returns the directory with all volumes of a service's image, if the service no longer uses that. */

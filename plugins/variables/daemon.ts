@@ -245,8 +245,10 @@ function ownerPuts(
 
 function nextStep(view: EnvView, project: string, puts: readonly LeafPut[]): readonly string[] {
   if (puts.length === 0) return [];
-  if (view.gitProjects?.has(project) === true)
-    return [`${project} is deployed again unless it is paused or drifted; see \`trellis git ls\``];
+  const git = view.gitProjects?.get(project);
+  if (git?.paused) return [`${project} is paused, and gets the variables when you resume it`];
+  if (git !== undefined)
+    return [`${project} is deployed again unless it has drifted; see \`trellis git ls\``];
   return isComposeProject(view, project)
     ? [`run \`trellis apply\` to use the variables everywhere in the Compose file of ${project}`]
     : [`${project} is not deployed yet; its first deployment will use the variables`];

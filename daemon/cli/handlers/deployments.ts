@@ -4,6 +4,7 @@ import { ClusterError } from '../../errors.ts';
 import { warningMark } from '../../operations/wire.ts';
 import type { DeploymentOutput } from '../../projects/deployment-answers.ts';
 import { askForConfirmation } from '../confirm.ts';
+import { when } from '../layout.ts';
 import { plainText } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
@@ -34,12 +35,13 @@ export async function run(run: Run): Promise<void> {
     );
   } else if (isConfirm) {
     const held = await client.call('project/confirm-deployment', { ...named, dryRun: true });
-    await askForConfirmation(run, held.dataChanges);
+    const age = `this was measured when the deployment was held, ${when(held.at)}; a copy that you have made since lacks the writes after it`;
+    await askForConfirmation(run, [...held.dataChanges, age]);
     const confirmed = { ...named, number: held.number, noWait: params['noWait'] === true };
     const hooks = progressHooks(run);
     // The deployment may take long, or never begin.
     if (run.options.isConfirmed)
-      for (const text of held.dataChanges) hooks.onProgress?.(warningMark + text);
+      for (const text of [...held.dataChanges, age]) hooks.onProgress?.(warningMark + text);
     const done = await client.call('project/confirm-deployment', confirmed, hooks);
     show(run, [run.options.isJson ? done : { ...done, dataChanges: [] }]);
   } else show(run, await client.call('project/deployments', named));

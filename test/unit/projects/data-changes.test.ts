@@ -49,6 +49,12 @@ const kinds = [
     named('volumes/data', { image: 'demo/db:2' }),
     'no longer keeps its data at /var/lib/db',
   ],
+  [
+    'another PGDATA',
+    named('volumes/data'),
+    named('volumes/data', { env: { PGDATA: '/var/lib/db/pgdata' } }),
+    'PGDATA of shop-db names another directory',
+  ],
   ['a replaced writable file', withFile('a'), withFile('b'), 'has written to /app.db'],
   [
     'spreading',
@@ -163,7 +169,10 @@ describe.each(kinds)('%s', (_kind, before, after, words) => {
   });
 });
 
-test.each(kinds)('a promotion asks before %s', async (_kind, before, after, words) => {
+// Each environment sets its own variables.
+const promoted = kinds.filter(([kind]) => kind !== 'another PGDATA');
+
+test.each(promoted)('a promotion asks before %s', async (_kind, before, after, words) => {
   const chain = await Chained.make();
   onTestFinished(() => chain.world.stop());
   provideImages(chain.world);
@@ -226,6 +235,11 @@ test('a confirmation covers no other data change', async () => {
 
 test.each([
   ['an empty volume is renamed', named('volumes/empty'), named('volumes/new')],
+  [
+    'PGDATA names the directory that is used already',
+    named('volumes/data'),
+    named('volumes/data', { env: { PGDATA: '/var/lib/db/' } }),
+  ],
   [
     'a new image has the same volumes',
     { 'shop-db': own },
