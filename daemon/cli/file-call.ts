@@ -59,7 +59,10 @@ export async function applyFile(
   const isNew = (words: string): boolean => !printed.has(`${warningMark}${words}`);
   const { powers = [], warnings } = plan;
   const left = { powers: powers.filter(isNew), warnings: warnings.filter(isNew) };
-  const unused = answer.unused?.filter((one) => isNew(formatUnusedFiles(one)));
+  // Without `--yes`, the prompt has shown the data changes.
+  const unused = answer.unused?.filter(
+    (one) => isNew(formatUnusedFiles(one)) && (run.options.isConfirmed || one.text === undefined),
+  );
   show(run, { ...answer, unused, plan: { ...plan, ...left } });
 }
 

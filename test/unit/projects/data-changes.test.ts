@@ -202,6 +202,14 @@ test('the warning names the commands that carry the data over, until the new pla
   expect(await warning('volumes/new')).not.toContain('storage copy');
 });
 
+test('a warning that the prompt has shown is not repeated', async () => {
+  await deploy(named('volumes/data'));
+  const { exit, output } = await runLine(world, applyLine(named('volumes/new')), {
+    answers: ['y'],
+  });
+  expect([exit, output.split('without the data in').length]).toEqual([0, 2]);
+});
+
 test('a deployment is shown by its number, and says that its services are stopped', async () => {
   await world.call('desired/apply', {
     ...paramsOf(named('volumes/data', { env: { B: '1' } })),
