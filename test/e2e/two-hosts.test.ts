@@ -47,7 +47,7 @@ describe('two hosts', { timeout: 180_000 }, () => {
       'name: shop\nservices: { web: { image: "demo/idle:1", init: true, volumes: ["data:/data"] } }\nvolumes: { data: }\n';
     const { code, stdout, stderr } = await cluster.apply(1, compose);
     expect(code, stdout + stderr).toBe(0);
-    expect(stdout + stderr).toContain('Not protected: too few hosts are available');
+    expect(stdout + stderr).toContain('storage shop survives a failure of h2, but not of h1');
     expect(await cluster.json(0, ['lease', 'show', 'shop'])).toMatchObject({ holder: 'h1' });
   });
 
