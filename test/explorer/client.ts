@@ -90,7 +90,7 @@ export class Client {
     if (reply === null) return null;
     this.lastReply = reply;
     try {
-      this.identity.follow(reply.edits ?? []);
+      this.identity.follow(reply.edits ?? [], reply.host);
       this.writes.data = this.identity.data?.id ?? null;
       this.writes.checkReply(reply, sentMs);
     } catch (error) {

@@ -18,6 +18,7 @@ export class DataIdentity {
   edits: readonly Edit[] = [];
   readonly #project: Project;
   #consents: Consent[] = [];
+  #host: string | undefined;
   #lastUsed: { readonly consent: Consent; readonly left: Data } | undefined;
   /** When the first write was acknowledged since the database began to use its data. */
   #writtenMs = Number.POSITIVE_INFINITY;
@@ -52,8 +53,10 @@ export class DataIdentity {
     };
   }
 
-  /** Follows the version of a reply. */
-  follow(edits: readonly Edit[]): void {
+  /** Follows the version of a reply from a host. */
+  follow(edits: readonly Edit[], host?: string): void {
+    const isFailover = host !== this.#host;
+    this.#host = host;
     const [before, mayReturn] = [this.data, mayBeUndone(this.edits)];
     this.edits = edits;
     if (before?.id === this.data?.id) return;
@@ -68,7 +71,7 @@ export class DataIdentity {
     if (hadData && consent?.text === null) consent.left.push(before);
     // A failover in the middle of a rollout starts the previous version, and the same rollout then leaves its data again.
     const last = this.#lastUsed;
-    if (consent === undefined && last !== undefined && last.left.id === this.data?.id)
+    if (isFailover && consent === undefined && last !== undefined && last.left.id === this.data?.id)
       this.#consents.push(last.consent);
     this.#lastUsed = consent && { consent, left: before };
     // A version that fails is tried again, and one that is spread runs beside its predecessor for a while.

@@ -111,6 +111,15 @@ describe('the Data identity check', () => {
     expect(() => identity.follow(['renamed-volume'])).toThrow('volumes/data');
   });
 
+  test('accepts a consent again after a failover has started the previous version', () => {
+    const identity = written();
+    identity.consent('apply --yes')(warning);
+    identity.follow(['renamed-volume'], 'h1');
+    identity.follow([], 'h2');
+    identity.noteWrite(1_500);
+    expect(() => identity.follow(['renamed-volume'], 'h2')).not.toThrow();
+  });
+
   test('requires the earlier writes when their data returns', () => {
     const writes = new Writes('shop');
     writes.data = 'first';
