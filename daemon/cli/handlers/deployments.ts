@@ -35,7 +35,7 @@ export async function run(run: Run): Promise<void> {
     );
   } else if (isConfirm) {
     const held = await client.call('project/confirm-deployment', { ...named, dryRun: true });
-    const age = `this was measured when the deployment was held, ${when(held.at)}; a copy that you have made since lacks the writes after it`;
+    const age = `the data was measured at ${when(held.at)}, when the deployment was held; if the project has run since you copied its data, the copy lacks those writes`;
     await askForConfirmation(run, [...held.dataChanges, age]);
     const confirmed = { ...named, number: held.number, noWait: params['noWait'] === true };
     const hooks = progressHooks(run);

@@ -139,6 +139,7 @@ describe.each(kinds)('%s', (_kind, before, after, words) => {
       const declined = await runLine(world, line, { answers: asksTwice ? ['y', 'n'] : ['n'] });
       expect(declined).toMatchObject({ exit: 3, output: expect.stringContaining(words) });
       expect(declined.output).toContain('42 MB');
+      expect(declined.output).toContain('was canceled');
       expect(running()).toBe(was);
       const done = await runLine(world, `${line} --yes`);
       expect(done.exit, done.output).toBe(0);
@@ -163,6 +164,7 @@ describe.each(kinds)('%s', (_kind, before, after, words) => {
     expect(running()).toBe(was);
     const confirmed = await runLine(world, 'project deployments shop --confirm --no-wait');
     expect(confirmed).toMatchObject({ exit: 0, output: expect.stringContaining(words) });
+    expect(confirmed.output).toContain('when the deployment was held');
     await push(after);
     expect(await latest()).toMatchObject({ number: held.number, state: 'rolling-out' });
     expect(running()).not.toBe(was);
