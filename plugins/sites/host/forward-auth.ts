@@ -5,7 +5,15 @@
  * its hosts. Only that action marks a request as allowed, so an error, or a haproxy without Lua, lets nothing through.
  */
 import type { DesiredSite, DesiredBalancer } from '../schema/desired.ts';
-import { certificatePath, checkerOf, digest, files, serverAddress, serverOf } from './labels.ts';
+import {
+  certificatePath,
+  checkerOf,
+  digest,
+  files,
+  host,
+  serverAddress,
+  serverOf,
+} from './labels.ts';
 
 const isAllowed = 'txn.trellis_authenticated';
 
@@ -43,19 +51,29 @@ local function is_identity(name)
   return false
 end
 
+-- Whether a client has sent a header that describes the request, as only the load balancer may.
+local function is_claim(name)
+  local usual = normalized(name)
+  return usual:find("^x%-original%-") or usual ~= name and (usual:find("^x%-forwarded%-") or usual == "x-real-ip")
+end
+
 local function request_for(txn, path, is_reserved)
   local headers, uri, method = txn.http:req_get_headers(), txn.sf:pathq(), txn.sf:method()
+  -- The service's rules for a domain may not match it in uppercase or with a trailing dot.
+  local authority = txn:get_var("${host}") .. (headers["host"][0]:match(":%d+$") or "")
   local own = {
+    ["host"] = authority,
+    ["x-forwarded-host"] = authority,
     ["x-forwarded-method"] = method,
     ["x-forwarded-uri"] = uri,
     ["x-original-method"] = method,
-    ["x-original-url"] = headers["x-forwarded-proto"][0] .. "://" .. headers["host"][0] .. uri,
+    ["x-original-url"] = headers["x-forwarded-proto"][0] .. "://" .. authority .. uri,
   }
   local lines = { "GET " .. path .. " HTTP/1.0" }
   for name, value in pairs(own) do table.insert(lines, name .. ": " .. value) end
   for name, values in pairs(headers) do
     if is_reserved(name) then txn.http:req_del_header(name) end
-    if not (own[name] or has(per_hop, name) or is_identity(normalized(name))) then
+    if not (own[name] or is_claim(name) or has(per_hop, name) or is_identity(normalized(name))) then
       for index = 0, #values do table.insert(lines, name .. ": " .. values[index]) end
     end
   end

@@ -15,6 +15,8 @@ import { authScript, usesAuth } from './forward-auth.ts';
 const scheme = 'txn.trellis_scheme';
 /** The maximum length of a chain of trusted proxies in front of the load balancer. */
 const proxiesMax = 5;
+/** A name or an IP address, with an optional port. */
+const validHost = String.raw`^([A-Za-z0-9_.-]*|\[[0-9A-Fa-f:.]+\])(:[0-9]*)?$`;
 
 /**
  * Generates a haproxy frontend's request rules. Set `isShared` for a frontend from the administrator's own
@@ -36,6 +38,9 @@ export function requestRules(
     `http-request set-var(${host}) req.hdr(host),field(1,:),lower,rtrim(.)`,
     challengeRule(),
     ...siteRules(sites),
+    // Otherwise a service could read another name from the header than the one that has selected the site.
+    `http-request deny deny_status 400${when('{ req.fhdr_cnt(host) gt 1 }')}`,
+    `http-request deny deny_status 400${when(`{ req.fhdr(host) -m found } !{ req.fhdr(host) -m reg '${validHost}' }`)}`,
     ...clientRules(trust),
     ...(sites.some(({ aliases }) => aliases.length > 0) ? [aliasRedirect] : []),
     ...(sites.some(({ tls }) => tls !== 'off') ? [httpsRedirect] : []),
