@@ -17,6 +17,8 @@ export interface ExportContext {
   /** The secret that each external secret and each variable stands for. */
   readonly secrets: Map<string, string>;
   readonly variables: Map<string, string>;
+  /** Docker Compose obeys variables such as COMPOSE_FILE, so those that are written to `.env` need a prefix. */
+  readonly variablePrefix: string;
 }
 
 export function volumesIn(service: Service, context: ExportContext): readonly unknown[] {

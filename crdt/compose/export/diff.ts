@@ -89,7 +89,7 @@ const asCompose: Syntax = (one, isHidden) => {
   if (!service?.name.startsWith(`${service.source}-`)) return null;
   const context = exportContext({ project: service.source, services: [] });
   const keyOf = (name: string): string => name.replace(`${service.source}-`, '');
-  return composeService(service, { ...context, keyOf }, 1);
+  return composeService(service, { ...context, keyOf, variablePrefix: '' }, 1);
 };
 
 /** Adds fields of the desired-state file to a Compose service's `x-trellis`. */

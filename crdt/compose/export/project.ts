@@ -37,6 +37,7 @@ export function exportContext(exported: Pick<Exported, 'project' | 'services'>):
     networks: new Map(),
     secrets: new Map(),
     variables: new Map(),
+    variablePrefix: 'SECRET_',
   };
 }
 
@@ -52,7 +53,8 @@ export function composeYaml(file: object): string {
 
 export function composeText(exported: Exported): string {
   const { project, services, storage } = exported;
-  const context = exportContext(exported);
+  // No values are exported, and the names are those that the user knows.
+  const context = { ...exportContext(exported), variablePrefix: '' };
   const written = services.flatMap((service) => {
     if (services.some((first) => isReplicaOf(service, first))) return [];
     const copies = 1 + services.filter((other) => isReplicaOf(other, service)).length;

@@ -4,7 +4,7 @@ import { parseTemplate, renderSecrets } from '../../file/templates.ts';
 import type { HealthCheck, Service, ServicePort } from '../../objects.ts';
 import { extensionKey } from '../parse-file.ts';
 import { escapeDollars, networksIn, volumesIn, type ExportContext } from './data.ts';
-import { extensionOf, needsTemplate } from './extension.ts';
+import { extensionOf, needsTemplate, withEscapedDollars } from './extension.ts';
 import { unlessEmpty, withoutUndefined, type DesiredFields } from '../reading.ts';
 import { mountPathOf } from '../../files/secrets.ts';
 import { rightsOf } from '../secrets/mounts.ts';
@@ -27,10 +27,12 @@ export function composeService(
       entrypoint?.length === 1 && entrypoint[0] === '' ? [] : entrypoint?.map(escapeDollars),
     command: unlessEmpty(command.map(escaped)),
     environment: mapped(Object.fromEntries(plainVariables), escaped),
-    secrets: unlessEmpty(secretMountsIn(service, context)),
-    ...portsIn(service),
-    volumes: unlessEmpty(volumesIn(service, context)),
-    ...networksIn(service, context),
+    ...withEscapedDollars({
+      secrets: unlessEmpty(secretMountsIn(service, context)),
+      ...portsIn(service),
+      volumes: unlessEmpty(volumesIn(service, context)),
+      ...networksIn(service, context),
+    }),
     depends_on: mapped(
       service.waitFor,
       (progress, name) => ({
@@ -41,7 +43,7 @@ export function composeService(
     ),
     restart: composeRestartPolicy(service.restart),
     healthcheck: healthIn(service, context),
-    ...settingsIn(service, context),
+    ...withEscapedDollars(settingsIn(service, context)),
     cpus: resources.cpu,
     mem_limit: resources.memoryBytes,
     mem_reservation: service.memoryReservationBytes,
@@ -143,7 +145,7 @@ function settingsIn(service: Service, { keyOf }: ExportContext): DesiredFields {
   const { labels, logSize, logFiles, noNewPrivileges, securityOptions = [], gpus } = service;
   const security = [
     ...(noNewPrivileges === false ? [] : ['no-new-privileges:true']),
-    ...securityOptions.map(escapeDollars),
+    ...securityOptions,
   ];
   const options = withoutUndefined({
     'max-size': logSize?.toString(),
@@ -162,7 +164,7 @@ function settingsIn(service: Service, { keyOf }: ExportContext): DesiredFields {
     shm_size: service.shmSize,
     ulimits: mapped(service.ulimits, limitOf),
     sysctls: service.sysctls,
-    labels: mapped(labels, escapeDollars),
+    labels: unlessEmpty(labels ?? {}),
     cap_add: service.capAdd,
     cap_drop: service.capDrop,
     security_opt: unlessEmpty(security),
@@ -257,10 +259,13 @@ function deployFieldsOf(
 // Exports a service's references to secrets as variables and external secrets, so that the file has no values.
 
 /** Returns `${VARIABLE}` for a secret, and records the variable for `x-trellis.secrets`. */
-function variableFor(secret: string, { project, variables }: ExportContext): string {
+function variableFor(
+  secret: string,
+  { project, variables, variablePrefix }: ExportContext,
+): string {
   const own = shortName(secret, project);
   const name = /^[A-Za-z_]\w*$/.test(own) ? own : own.replaceAll(/^(?=\d)|\W/g, '_').toUpperCase();
-  return `\${${keyFor(secret, name, variables)}}`;
+  return `\${${keyFor(secret, variablePrefix + name, variables)}}`;
 }
 
 function secretMountsIn(

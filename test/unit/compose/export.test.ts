@@ -19,6 +19,9 @@ const of = (fields: string, top = '') =>
     .join('\n')}\n  b_1: { image: "demo/b:1", healthcheck: { test: "true" } }\n${top}`;
 
 test.each([
+  [
+    'working_dir: /$${A-b}\ntmpfs: [/$$T]\nvolumes: ["/mnt/$${A-..}:/$$x", "v:/$$v"]\nlabels: { a: $$b }',
+  ],
   ['tty: true\nstdin_open: true\ninit: true\nread_only: true'],
   ['command: [sh, -c, "echo $$HOME {{.Names}} {{ name }}"]\nentrypoint: ""'],
   ['environment: { A: "1", B: "yes", C: "a$$b", D: "{{host.name}}", E: "", F: "0440" }'],
