@@ -15,7 +15,6 @@ import {
 } from '../../daemon/sdk/operations.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { oneAtATime } from '../shared/one-at-a-time.ts';
 import { StateFile } from '../shared/state.ts';
 import { automationName, removeAutomation, setUpAutomation } from '../tokens/service.ts';
 import { outdatedImages, registryHost } from './outdated.ts';
@@ -26,7 +25,7 @@ import { takeSnapshot, updateImages } from './update.ts';
 
 export default definePlugin({
   operations: () => {
-    const [memory, inTurn] = [new RegistryMemory(), oneAtATime()];
+    const memory = new RegistryMemory();
     return [
       handle(commands['image outdated'], (context, { project, ifEnabled }) => {
         if (ifEnabled && nodeOf(context).envView().skipsUpdateCheck)
@@ -34,7 +33,7 @@ export default definePlugin({
         const host = registryHost(context);
         if (host.id !== nodeOf(context).self.host && context.caller.via !== 'peer')
           return runOn(context, host, callOf('image/outdated', { project }));
-        return inTurn(() => outdatedImages(context, memory, project));
+        return outdatedImages(context, memory, project);
       }),
       handle(commands['image update'], updateImages),
       handle(commands['image auto-update'], configure),

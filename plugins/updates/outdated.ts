@@ -11,10 +11,14 @@ import { nodeOf, type OperationContext } from '../../daemon/operations/operation
 import { runtimeOf } from '../../daemon/sdk/images.ts';
 import { nearestHost, reportStep } from '../../daemon/sdk/operations.ts';
 import { servicesOfProject } from '../../daemon/sdk/services.ts';
+import { Limiter } from '../docker/queues.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import type { OutdatedRow } from './answers.ts';
 import { RegistryClient, RegistryMemory } from './registry-client.ts';
 import { hasVersionTag, newerTags, tagOf } from './versions.ts';
+
+/** How many registries are asked at once for one project, and for how long a call begins new checks. */
+const [registriesMax, callMsMax] = [4, 600_000];
 
 export async function outdatedImages(
   context: OperationContext,
@@ -34,15 +38,35 @@ export async function outdatedImages(
     .filter(({ image }) => !ownRegistries.includes(registryOf(image)));
   const rows: OutdatedRow[] = [];
   const byVersion = Map.groupBy(services, ({ image, imageVersion }) => imageVersion ?? image);
-  for (const users of byVersion.values()) {
-    context.signal.throwIfAborted();
-    const found =
-      memory === null
-        ? { ...noNews(users[0]!.image), error: 'updates.check is off', isSkipped: true as const }
-        : await checkImage(context, memory, users[0]!);
-    for (const project of new Set(users.map(({ source }) => source)))
-      rows.push({ project, ...found, window: view.autoUpdates?.get(project)?.window ?? null });
-  }
+  const endMs = context.clock.monotonicMs() + callMsMax;
+  const check = async (service: Service) => {
+    const { image } = service;
+    if (memory === null)
+      return { ...noNews(image), error: 'updates.check is off', isSkipped: true as const };
+    return await memory.turns.run(registryOf(image), async () => {
+      context.signal.throwIfAborted();
+      if (context.clock.monotonicMs() < endMs) return await checkImage(context, memory, service);
+      return {
+        ...noNews(image),
+        error: 'not checked, because earlier checks took over 10 minutes',
+      };
+    });
+  };
+  const checkInOrder = async (images: readonly Service[][]): Promise<void> => {
+    for (const users of images) {
+      const found = await check(users[0]!);
+      for (const project of new Set(users.map(({ source }) => source)))
+        rows.push({ project, ...found, window: view.autoUpdates?.get(project)?.window ?? null });
+    }
+  };
+  const byProject = Map.groupBy(byVersion.values(), ([first]) => first!.source);
+  await Promise.all(
+    [...byProject.values()].flatMap((images) => {
+      const limiter = new Limiter(registriesMax);
+      const byRegistry = Map.groupBy(images, ([first]) => registryOf(first!.image));
+      return [...byRegistry.values()].map((own) => limiter.run(() => checkInOrder(own)));
+    }),
+  );
   return rows.toSorted(
     (a, b) => compareText(a.project, b.project) || compareText(a.image, b.image),
   );

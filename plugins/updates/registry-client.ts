@@ -6,6 +6,7 @@ import { jsonOrNull } from '../../crdt/json.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { RegistryAccess } from '../container-runtime.ts';
+import { KeyedQueue } from '../docker/queues.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { runTool } from '../shared/tools.ts';
 import { isVersion, tagOf } from './versions.ts';
@@ -18,6 +19,9 @@ const manifestTypes = [
 ].map((type) => `application/vnd.${type}+json`);
 /** Registries list tags in no common order, so all pages are read. Some images have 200,000 tags, and some pages only 100. */
 const [pagesMax, listMsMax] = [2_500, 300_000];
+/** Limits a list's responses, and the version tags of one list and of all remembered lists. */
+const [listCharsMax, versionsMax] = [32 << 20, 250_000];
+const headCharsMax = 64 << 10;
 /** A list with more pages is remembered. */
 const [shortListPagesMax, longListKeptMs] = [50, 12 * 3_600_000];
 const limitedMsDefault = 3_600_000;
@@ -39,6 +43,8 @@ interface Manifest {
 }
 
 export class RegistryMemory {
+  /** Each registry is asked about one image at a time. */
+  readonly turns = new KeyedQueue();
   /** The wall-clock time until which each registry is left alone, and the reason. */
   readonly blocked = new Map<string, { readonly untilMs: number; readonly reason: string }>();
   /** The last digest of each image name, with the ID of its image. */
@@ -48,6 +54,15 @@ export class RegistryMemory {
     string,
     { readonly untilMs: number; readonly tags: readonly string[] | null }
   >();
+
+  /** Forgets the oldest lists if there are too many tags in all. */
+  remember(repository: string, untilMs: number, tags: readonly string[] | null): void {
+    this.longLists.delete(repository);
+    this.longLists.set(repository, { untilMs, tags });
+    let count = 0;
+    for (const [name, list] of [...this.longLists].toReversed())
+      if ((count += list.tags?.length ?? 1) > versionsMax) this.longLists.delete(name);
+  }
 }
 
 interface Options extends RegistryAccess, Pick<OperationContext, 'clock' | 'signal'> {
@@ -95,7 +110,8 @@ export class RegistryClient {
       `${platform}/`.startsWith(`${one.platform?.os}/${one.platform?.architecture}/`),
     );
     const { config } = own === undefined ? top : await read(own.digest);
-    if (config === undefined) throw new Error(`the tag has no image for ${platform}`);
+    if (typeof config?.digest !== 'string' || config.digest.length > 200)
+      throw new Error(`the tag has no image for ${platform}`);
     ids.set(this.#image, [digest, config.digest]);
     return config.digest;
   }
@@ -116,20 +132,20 @@ export class RegistryClient {
   async #listTags(): Promise<readonly string[] | null> {
     const { memory, clock } = this.#options;
     const endMs = clock.monotonicMs() + listMsMax;
-    const pages: string[][] = [];
+    const versions: string[] = [];
+    let [pages, chars] = [0, 0];
     let query: string | undefined = 'n=1000';
-    while (query !== undefined && pages.length < pagesMax && clock.monotonicMs() < endMs) {
+    const fits = (): boolean => chars <= listCharsMax && versions.length <= versionsMax;
+    while (query !== undefined && pages < pagesMax && fits() && clock.monotonicMs() < endMs) {
       const reply: Reply = await this.#request(`tags/list?${query}`);
-      const page = [(jsonOrNull(reply.body) as { tags?: unknown } | null)?.tags].flat();
-      pages.push(page.filter((tag) => typeof tag === 'string').filter(isVersion));
-      query = /\?([^>]*)>; *rel="next"/.exec(reply.header('link') ?? '')?.[1];
+      [pages, chars] = [pages + 1, chars + reply.body.length];
+      for (const tag of [(jsonOrNull(reply.body) as { tags?: unknown } | null)?.tags].flat())
+        if (fits() && typeof tag === 'string' && isVersion(tag)) versions.push(tag);
+      query = /<[^<>?]*\?([^<>]*)>; *rel="next"/.exec(reply.header('link') ?? '')?.[1];
     }
-    const tags = query === undefined ? pages.flat() : null;
-    if (pages.length > shortListPagesMax)
-      memory.longLists.set(imageWithoutTag(this.#image), {
-        untilMs: clock.wallMs() + longListKeptMs,
-        tags,
-      });
+    const tags = query === undefined && fits() ? versions : null;
+    if (pages > shortListPagesMax || !fits())
+      memory.remember(imageWithoutTag(this.#image), clock.wallMs() + longListKeptMs, tags);
     return tags;
   }
 
@@ -176,7 +192,10 @@ export class RegistryClient {
     const { login } = this.#options;
     const basic = login && `Basic ${Buffer.from(login).toString('base64')}`;
     const fields = new Map(
-      [...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value = '']) => [key, value]),
+      [...challenge.matchAll(/\b(realm|service|scope)="([^"]*)"/g)].map(([, key, value = '']) => [
+        key,
+        value,
+      ]),
     );
     const url = /^bearer /i.test(challenge) ? URL.parse(fields.get('realm') ?? '') : null;
     if (url === null) return basic;
@@ -185,7 +204,9 @@ export class RegistryClient {
     const reply = await this.#curl(url.href, basic, false);
     const body = jsonOrNull(reply.body) as Record<string, unknown> | null;
     const token = body?.['token'] ?? body?.['access_token'];
-    return typeof token === 'string' && /^\S+$/.test(token) ? `Bearer ${token}` : null;
+    return typeof token === 'string' && token.length <= headCharsMax && /^\S+$/.test(token)
+      ? `Bearer ${token}`
+      : null;
   }
 
   /** The status is 0 if there is no response, and the body then has the reason. */
@@ -207,18 +228,28 @@ export class RegistryClient {
       signal,
       charsMax: 8 << 20,
     });
-    if (code !== 0)
-      return {
-        status: 0,
-        body: stderr.split('\n')[0]!.replace(/^curl: \(\d+\) /, ''),
-        header: () => undefined,
-      };
-    // Proxies and redirects add headers of their own.
-    const [, head = '', body = ''] = /^(HTTP\/.*?\r\n\r\n)+(.*)$/s.exec(stdout) ?? [];
-    return {
-      status: Number(head.split(' ')[1]),
-      body,
-      header: (name) => new RegExp(`^${name}: *(.*)`, 'im').exec(head)?.[1],
-    };
+    return code === 0
+      ? parseReply(stdout)
+      : noReply(stderr.split('\n')[0]!.replace(/^curl: \(\d+\) /, ''));
   }
+}
+
+function noReply(reason: string): Reply {
+  return { status: 0, body: reason, header: () => undefined };
+}
+
+/** Proxies and redirects add headers of their own, so the last ones count. */
+function parseReply(output: string): Reply {
+  let [start, end] = [0, 0];
+  while (output.startsWith('HTTP/', end)) {
+    [start, end] = [end, output.indexOf('\r\n\r\n', end) + 4];
+    if (end < start + 4 || end > headCharsMax)
+      return noReply(`the headers of its response are invalid or exceed ${headCharsMax >> 10} KiB`);
+  }
+  const head = output.slice(start, end);
+  return {
+    status: Number(head.split(' ')[1] ?? 0),
+    body: output.slice(end),
+    header: (name) => new RegExp(`^${name}: *(.*)`, 'im').exec(head)?.[1],
+  };
 }

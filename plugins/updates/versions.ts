@@ -17,8 +17,9 @@ interface Version {
 }
 
 function parseTag(tag: string): Version | null {
+  if (tag.length > 128) return null;
   const [, prefix, version, rest = ''] = /^(v?)(\d+(?:\.\d+)*)((?:[-_]|ubu\d).*)?$/.exec(tag) ?? [];
-  if (version === undefined || tag.length > 128) return null;
+  if (version === undefined) return null;
   const suffix = rest.replaceAll(commitHash, '*');
   const numbers = [version, ...(suffix.match(buildNumber) ?? [])].join('.').split('.').map(Number);
   const variant = suffix.replaceAll(buildNumber, (text) => text.replaceAll(/\d+/g, '#'));

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
@@ -178,4 +178,45 @@ test('a long list of tags is read to its end and remembered, within a time limit
   ]);
   Object.assign(state, { nowMs: 86_400_000, pageMs: 200_000 });
   await expect(client.tags()).rejects.toThrow('too many tags');
+});
+
+async function clientOf(listener: RequestListener): Promise<RegistryClient> {
+  const server = createServer(listener);
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const clock = { wallMs: () => 0, monotonicMs: () => 0 };
+  const options = { login: null, isInsecure: true, memory: new RegistryMemory(), clock };
+  const { port } = server.address() as AddressInfo;
+  return new RegistryClient(`127.0.0.1:${port}/app:v1.0`, options as never);
+}
+
+test.each(['www-authenticate', 'link'])('a response with a huge %s is refused', async (name) => {
+  const client = await clientOf((_, response) => {
+    response.writeHead(name === 'link' ? 200 : 401, { [name]: 'a'.repeat(70_000) }).end();
+  });
+  await expect(client.tags()).rejects.toThrow('exceed 64 KiB');
+});
+
+test.each([
+  ['195,000 tags of commits', `commit-${'a'.repeat(40)}-openvino`, 19_500, 10, 10],
+  ['too many bytes', 'a'.repeat(100), 50_000, 9, 7],
+  ['too many versions', '1', 100_000, 9, 3],
+])('a list with %s is read within the limits', async (_, tag, count, pages, requestsMax) => {
+  let requests = 0;
+  const client = await clientOf((_request, response) => {
+    if (++requests < pages) response.setHeader('link', '<list?last=a>; rel="next"');
+    response.end(JSON.stringify({ tags: Array.from({ length: count }, () => tag) }));
+  });
+  const result = await client.tags().catch(String);
+  expect([result, requests]).toEqual([
+    pages === requestsMax ? [] : expect.stringContaining('too many tags'),
+    requestsMax,
+  ]);
+});
+
+test('the oldest remembered lists give way to new ones', () => {
+  const memory = new RegistryMemory();
+  const tags = Array.from({ length: 100_000 }, String);
+  for (const name of ['a', 'b', 'a', 'c']) memory.remember(name, 1, tags);
+  expect([...memory.longLists.keys()]).toEqual(['a', 'c']);
 });

@@ -9,6 +9,7 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { imageOperations } from '../../../daemon/operations/images/image.ts';
 import updates from '../../../plugins/updates/daemon.ts';
+import { eventually } from '../../await.ts';
 import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
 
 const digest = `sha256:${'d'.repeat(64)}`;
@@ -49,8 +50,9 @@ async function deployed(level: number, localImageId: string | null = null) {
   const services = { app: { role: 'web', image } };
   await run('desired/apply', {
     text: JSON.stringify({ apiVersion: 'trellis/v1', roles: { web: {} }, services }),
+    source: 'shop',
   });
-  return { run, image, requests };
+  return { run, image, requests, services };
 }
 
 test('an image that Trellis has pulled is no local build, until another is pushed in its place', async () => {
@@ -78,4 +80,26 @@ test('with updates.check off, only an explicit check contacts the registry', asy
   expect(await run('image/outdated')).toMatchObject([{ movedTo: digest }]);
   await run('env/set', { key: 'updates.check', value: 'daily' });
   expect(await run('image/outdated', { ifEnabled: true })).toMatchObject([{ movedTo: digest }]);
+});
+
+test('a registry that does not respond delays neither the other images nor the check of another project', async () => {
+  const { run, requests, services } = await deployed(9);
+  const released = Promise.withResolvers<void>();
+  const slow = createServer((_, response) => void released.promise.then(() => response.end()));
+  onTestFinished(() => void slow.close());
+  await once(slow.listen(0, '127.0.0.1'), 'listening');
+  const image = `127.0.0.1:${(slow.address() as AddressInfo).port}/a:stable`;
+  const file = { apiVersion: 'trellis/v1', services: { a: { role: 'web', image } } };
+  await run('desired/apply', { text: JSON.stringify(file), source: 'slow' });
+  const asked = once(slow, 'request');
+  const all = run('image/outdated');
+  await asked;
+  await eventually(() => requests.length > 0, { withinMs: 15_000 });
+  const own = await run('image/outdated', { project: 'shop' });
+  expect(own).toMatchObject([{ image: services.app.image, movedTo: digest }]);
+  released.resolve();
+  expect(await all).toMatchObject([
+    { movedTo: digest },
+    { error: expect.stringContaining('no digest') },
+  ]);
 });
