@@ -25,6 +25,8 @@ start_service() {
   mkdir -p "$etc"
   [ -z "$daemon_flags" ] || save_daemon_flags
   link_for_sudo
+  # Like the journal, the log is not for every user.
+  [ "$(service_kind)" = systemd ] || { : >>"$log" && chmod 600 "$log"; }
   case $(service_kind) in
     systemd)
       mkdir "$work/units"

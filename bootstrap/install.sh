@@ -80,11 +80,10 @@ unpack_bundle() {
     bundle=$(ls -t "$here/../dist"/trellis-*-linux-"$arch".tar.gz | head -n 1)
   fi
   [ -r "$bundle" ] || fail 2 "cannot read $bundle"
-  if [ -r "$bundle.sha256" ]; then
-    (cd "$(dirname "$bundle")" && sha256sum -c "$(basename "$bundle").sha256" >/dev/null) ||
-      fail 1 "$bundle does not match the checksum in $bundle.sha256"
-  fi
   cp "$bundle" "$staging/bundle.tar.gz"
+  # `sha256sum -c` would check the file that the list names, which need not be this one.
+  [ ! -r "$bundle.sha256" ] || [ "$(sha256sum <"$staging/bundle.tar.gz")" = "$(head -c 64 "$bundle.sha256")  -" ] ||
+    fail 1 "$bundle does not match the checksum in $bundle.sha256"
   unpack "$staging/bundle.tar.gz" "$bundle"
 }
 

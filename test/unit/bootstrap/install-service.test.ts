@@ -69,3 +69,29 @@ test('uses verification options that openssl before 1.1.1b supports', () => {
     for (const call of checking) expect(call).toMatch(/-verify 4\s+-verify_return_error/);
   }
 });
+
+/** Runs a script with the installer's functions in an empty directory, and returns its output. */
+function withInstaller(script: string): string {
+  const cwd = mkdtempSync(path.join(os.tmpdir(), 'trellis-installer-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const parts = ['install-common.sh', 'install-service.sh'].map(readBootstrapFile);
+  const places = 'prefix=p state=s etc=e log=log units=u here=. daemon_flags=';
+  const input = [...parts, places, `(${script}) 2>&1 || :`].join('\n');
+  return execFileSync('sh', ['-u'], { cwd, input, encoding: 'utf8' });
+}
+
+test("without systemd, other users cannot read the daemon's log", () => {
+  const script = `service_kind() { echo none; }; link_for_sudo() { :; }; wait_until() { :; }
+    start_detached() { echo started >>"$log"; }
+    umask 022; start_service; stat -c %a log`;
+  expect(withInstaller(script)).toBe('600\n');
+});
+
+test('the checksum beside a bundle must be that of the bundle', () => {
+  const [unpackBundle] = /^unpack_bundle\(\) \{.*?^\}/ms.exec(readBootstrapFile('install.sh'))!;
+  const script = (listed: string): string => `${unpackBundle}
+    unpack() { echo unpacked; }
+    echo a >new; echo b >old; sha256sum ${listed} >new.sha256; bundle=new; unpack_bundle`;
+  expect(withInstaller(script('new'))).toBe('unpacked\n');
+  expect(withInstaller(script('old'))).toContain('does not match the checksum');
+});

@@ -444,10 +444,8 @@ describe('the join script', () => {
   test('does nothing if the download was truncated', async () => {
     const script = renderJoinScript({ caPem, clusterName: 'demo', peers: [good.peer] });
     const before = good.seen.length;
-    const { out } = await sh(
-      `code=${code}\n${script.slice(0, script.lastIndexOf('code=${code-}'))}`,
-    );
-    expect(out).toBe('');
+    for (const end of [script.lastIndexOf('code=${code-}'), script.lastIndexOf(' "$@"')])
+      expect((await sh(`code=${code}\n${script.slice(0, end)}`)).out).toBe('');
     expect(good.seen).toHaveLength(before);
   });
 
