@@ -1,3 +1,4 @@
+import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../api.ts';
 import type { Hash } from '../../crdt/ids.ts';
@@ -17,5 +18,9 @@ export async function unpack(
   const file = await context.blobs.fetch(blob as Hash, {});
   const args = ['-x', '-m', '-p', '--numeric-owner', '-f', file, '-C', directory, '--', 'content'];
   await mustRunTool('tar', args, { timeoutMs: unpackTimeoutMs });
-  return join(directory, 'content');
+  const content = join(directory, 'content');
+  const stats = await lstat(content);
+  // The engine follows a link that it is asked to mount, and the archive comes from the project.
+  if (stats.isFile() || stats.isDirectory()) return content;
+  throw new Error(`the archive ${blob} is neither a file nor a directory; apply the project again`);
 }
