@@ -73,6 +73,9 @@ export const copySetsLevel = 8;
 /** The first feature level at which hosts apply `Rules` to the edits that they receive, and check a second factor. */
 export const permissionsLevel = 8;
 
+/** The first feature level at which builds from Git have limits on CPU and memory. */
+export const buildLimitsLevel = 9;
+
 /** Returns the directories that links may lead to, or undefined while no admin can allow any, so that existing links work. */
 export function linkTargets(view: {
   readonly needs?: number;
@@ -113,6 +116,7 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['seenBy'], level: 7 },
   { of: 'settings', path: ['outgoing'], level: 7 },
   { of: 'settings', path: ['hosts', '*', 'drain'], level: 5 },
+  { of: 'settings', path: ['build'], level: buildLimitsLevel },
   ...pluginSchemas.flatMap(({ settings: { privileges = {}, level = firstLevel } = {} }) =>
     Object.keys(privileges).map((at) => ({
       of: 'settings',

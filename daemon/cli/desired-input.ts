@@ -39,6 +39,8 @@ export async function desiredInput(
     keepSecrets,
     confine,
     localImages: _localImages,
+    buildCpu: _buildCpu,
+    buildMemory: _buildMemory,
     verbose: _verbose,
     ...given
   } = run.params;

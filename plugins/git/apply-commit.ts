@@ -33,12 +33,14 @@ interface Checkout {
   readonly socket: string;
   readonly token: string;
   readonly signal: AbortSignal;
+  /** The flags that limit builds. */
+  readonly limits: readonly string[];
 }
 
 /** Returns once the configuration has changed, or the deployment is held. Throws BadCommit unless the obstacle is temporary. */
 export async function applyCommit(
   { project, source }: GitProject,
-  { directory, stateDir, commit, socket, token, signal }: Checkout,
+  { directory, stateDir, commit, socket, token, signal, limits }: Checkout,
 ): Promise<void> {
   const tree = join(directory, 'tree');
   const missing = [...source.paths, ...source.envFiles].find(
@@ -54,6 +56,7 @@ export async function applyCommit(
     ...source.profiles.map((name) => `--profile=${name}`),
     ...(source.role === null ? [] : [`--role=${source.role}`]),
     ...(source.localImages ? ['--local-images'] : []),
+    ...limits,
     // Drift has been ruled out, so `--overwrite` only replaces what an undone deployment has restored.
     ...'--prune --overwrite --keep-secrets --yes --json'.split(' '),
   ];
@@ -95,5 +98,6 @@ function describeError({ code, message, details }: WireError, { localImages }: G
     /load metadata|source metadata|pull access denied|\/v2\//.test(output.slice(-400))
       ? ' (base images must be public, unless `trellis git add` has --local-images)'
       : '';
-  return `the build of ${String(details['service'])} failed${hint}:\n${output.slice(-1_000)}`;
+  const advice = typeof details['limit'] === 'string' ? ` (${details['limit']})` : hint;
+  return `the build of ${String(details['service'])} failed${advice}:\n${output.slice(-1_000)}`;
 }

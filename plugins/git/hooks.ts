@@ -8,6 +8,7 @@ import { warningMark } from '../../daemon/operations/wire.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { viewAfter } from '../../daemon/sdk/edits.ts';
 import { shortCommit, type GitRow } from './answers.ts';
+import { buildSettings } from './build-limits.ts';
 import { driftOf, fingerprintOf, recordOfSetting } from './drift.ts';
 import { afterOutcome, deploymentPuts } from './outcome.ts';
 import { recordPuts, type GitProject, type GitRecord } from './schema.ts';
@@ -76,6 +77,7 @@ function check(
 }
 
 export default defineHooks({
+  settings: buildSettings,
   beforeEdit,
   deploymentPuts,
   afterOutcome,

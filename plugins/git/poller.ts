@@ -10,6 +10,7 @@ import { BuildLog, openDeployment } from '../../daemon/sdk/services.ts';
 import type { PluginKey } from '../api.ts';
 import { errorCharsMax, shortCommit } from './answers.ts';
 import { applyCommit } from './apply-commit.ts';
+import { limitFlags } from './build-limits.ts';
 import { BadCommit, Remote, type RemoteOptions } from './remote.ts';
 import type { GitProject } from './schema.ts';
 import { gitProjects, gitTopic, holdOf, operatorOf, type Work } from './status.ts';
@@ -183,7 +184,8 @@ export class Poller {
         await log.send({ isQueued: false, commit, ...remote.lastCommit });
         if (log.error !== null) throw asClusterError(log.error);
         const stateDir = store.pluginDir('git');
-        await applyCommit(git, { directory, stateDir, commit, socket, token, signal });
+        const limits = limitFlags(this.#node.envView());
+        await applyCommit(git, { directory, stateDir, commit, socket, token, signal, limits });
       });
     } catch (cause) {
       if (!(cause instanceof BadCommit)) throw cause;

@@ -2,7 +2,8 @@
 import { z } from 'zod';
 import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
-import { defineSchema } from '../../crdt/plugin-schema.ts';
+import { parseDockerSize } from '../../crdt/compose/docker-size.ts';
+import { defineSchema, parseSettings, type PluginSettings } from '../../crdt/plugin-schema.ts';
 import {
   flagOrFalse,
   orNull,
@@ -56,8 +57,20 @@ export const recordKeys = Object.keys(recordShape.shape);
 declare module '../../crdt/plugin-schema.ts' {
   interface PluginSettings {
     readonly gitProjects?: ReadonlyMap<string, GitProject>;
+    /** A number or a size as the admin has typed it, or 'off'. */
+    readonly buildCpu?: string;
+    readonly buildMemory?: string;
   }
 }
+
+export const buildLimitParsers = {
+  'build.cpu': (text: string): PluginSettings | null =>
+    text === 'off' || (/^\d{1,3}(\.\d+)?$/.test(text) && Number(text) >= 0.1)
+      ? { buildCpu: text }
+      : null,
+  'build.memory': (text: string): PluginSettings | null =>
+    text === 'off' || (parseDockerSize(text) ?? 0) >= 32 << 20 ? { buildMemory: text } : null,
+};
 
 export function sourcePut(project: string, source: GitSource | null): LeafPut {
   return {
@@ -78,7 +91,10 @@ export function recordPuts(project: string, fields: Partial<GitRecord>): LeafPut
 export default defineSchema({
   settings: {
     level: 8,
-    privileges: { '/git': 'makes hosts fetch and build a Git repository' },
+    privileges: {
+      '/git': 'makes hosts fetch and build a Git repository',
+      '/build': 'sets how much of a host a build may use',
+    },
     read: (leaves) => {
       const gitProjects = new Map<string, GitProject>();
       for (const [pointer, value] of leaves) {
@@ -90,7 +106,10 @@ export default defineSchema({
         const record = recordShape.parse(Object.fromEntries(recordKeys.map(entryOf)));
         gitProjects.set(project, { project, source, ...record });
       }
-      return gitProjects.size === 0 ? {} : { gitProjects };
+      return {
+        ...parseSettings(leaves, buildLimitParsers),
+        ...(gitProjects.size > 0 && { gitProjects }),
+      };
     },
   },
 });

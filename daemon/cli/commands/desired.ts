@@ -198,6 +198,13 @@ export const desiredCommands = section('desired state', {
         'With --confine, let builds use local images instead of pulling them',
         { only: 'cli' },
       ),
+      stringFlag('build-cpu', 'CPUS', 'Limit the CPUs of builds on this host', {
+        only: 'cli',
+        pattern: [/^(?=.*[1-9])\d+(\.\d+)?$/, 'must be a number such as 1.5'],
+      }),
+      stringFlag('build-memory', 'SIZE', 'Limit the memory of builds on this host', {
+        only: 'cli',
+      }),
     ],
     examples: [
       'trellis apply -f site.yaml',

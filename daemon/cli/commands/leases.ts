@@ -318,6 +318,7 @@ export const leaseCommands = section('leases', {
       '`logs.keep 14d`, `logs.size 300Mi` and `logs.role ROLE` set the retention of the stored log and the hosts that copy it. ' +
       '`syslog.role ROLE` receives syslog on port 514, and `syslog.upstream HOST:PORT` forwards the log over TCP.\n\n' +
       '`paths.allow DIRECTORIES` replaces the list of host directories that operators who are not admins may use, besides /srv/trellis. `paths.allow default` empties it.\n\n' +
+      '`build.cpu 2` and `build.memory 4Gi` limit each build from Git. `default` is half of the host, and `off` is no limit.\n\n' +
       '`host-lifetime 90d` raises an alert for each host that joined longer ago than that and is due for rebuilding. `host-lifetime off` ends this.\n\n' +
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
       '`acme.dnsSecret NAME` names a secret with KEY=value lines for DNS validation at Cloudflare, Hetzner, DigitalOcean or an RFC 2136 server, which wildcard certificates need. ' +
@@ -352,6 +353,8 @@ export const leaseCommands = section('leases', {
             ['role', 'upstream', 'local'].map((key) => `${server}.${key}`),
           ),
           'host-lifetime',
+          'build.cpu',
+          'build.memory',
           'acme.email',
           'acme.directory',
           'acme.profile',

@@ -10,8 +10,17 @@ import type { ImageBuild } from '../../../crdt/compose/image-build.ts';
 import type { Run } from '../spec.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import type { ApplyNotes, ImageToBuild } from '../../operations/desired/apply-answers.ts';
-import type { ProjectImages } from '../../compose/file-input.ts';
+import { isCommit, type ProjectImages } from '../../compose/file-input.ts';
+import { packContext } from './build-context.ts';
+import {
+  buildLimitsOf,
+  canLimitBuildKit,
+  explainByLimits,
+  limitBuildKit,
+  limitLegacyBuilder,
+} from './build-limits.ts';
 import { trackLeftovers } from './build-leftovers.ts';
+import { dockerfilePath } from './confinement.ts';
 import { findImages, localImage } from './local-images.ts';
 import { spawn, spawnSync } from 'node:child_process';
 import type { Terminal } from '../terminal.ts';
@@ -92,12 +101,13 @@ function checkBuildSources({ builds, fileName, directory }: Omit<ProjectImages, 
 }
 
 /** Describes what a build is missing. Returns null if nothing is missing or the context is remote. */
-function missingOf({ context, dockerfile, inline }: ImageBuild, directory: string): string | null {
+function missingOf(build: ImageBuild, directory: string): string | null {
+  const { context, inline } = build;
   if (isRemoteContext(context)) return null;
   const at = path.resolve(directory, context);
   if (statSync(at, { throwIfNoEntry: false })?.isDirectory() !== true)
     return `${context}, which is not a directory`;
-  const file = path.resolve(directory, dockerfile ?? path.join(context, 'Dockerfile'));
+  const file = dockerfilePath(build, directory);
   if (inline !== undefined || statSync(file, { throwIfNoEntry: false })?.isFile()) return null;
   return `${formatBuildContext({ context })}, which has no ${path.relative(at, file)}`;
 }
@@ -194,15 +204,25 @@ async function buildImage(
   engine: Terminal['env'],
 ): Promise<void> {
   const { terminal, options } = run;
-  const env = { ...environment(terminal.env), ...engine };
-  const isLegacy = usesLegacyBuilder(env);
+  const limits = buildLimitsOf(run);
+  const usual = { ...environment(terminal.env), ...engine };
+  const hasBuildKit = !usesLegacyBuilder(usual);
+  const isLegacy = !hasBuildKit || (limits !== null && !canLimitBuildKit(usual));
+  const env = isLegacy && hasBuildKit ? { ...usual, DOCKER_BUILDKIT: '0' } : usual;
   const leftovers = await trackLeftovers(build, env, isLegacy);
   // On a terminal, BuildKit draws its own progress display. Otherwise the output is relayed line by line.
   const isDrawn = !isLegacy && terminal.isOutTty && process.stderr.isTTY;
+  const packed = isCommit(run.params) ? packContext(build, directory) : null;
+  const limited =
+    limits && (isLegacy ? limitLegacyBuilder(limits) : limitBuildKit(limits, build.service));
   // The legacy builder would keep the container of a failed step.
-  const flags = isLegacy ? ['--force-rm', ...build.flags] : build.flags;
-  const child = spawn('docker', buildArguments({ ...build, flags }), {
-    cwd: directory,
+  const flags = [...(isLegacy ? ['--force-rm'] : []), ...build.flags, ...(limited?.flags ?? [])];
+  const args =
+    packed === null
+      ? buildArguments({ ...build, flags })
+      : ['build', '--tag', build.image, `--file=${packed.dockerfile}`, ...flags, '-'];
+  const child = spawn('docker', args, {
+    cwd: packed === null ? directory : '/',
     env: { ...env, ...build.secrets },
     stdio: ['pipe', isDrawn ? 2 : 'pipe', isDrawn ? 2 : 'pipe'],
   });
@@ -217,16 +237,27 @@ async function buildImage(
   const ends = [child.stdout, child.stderr].map((stream) => eachLine(stream, report));
   // The command may exit before reading all of its input. Its exit code reports the failure.
   child.stdin?.on('error', () => undefined);
-  child.stdin?.end(build.inline ?? '');
   const code = await new Promise<number | null>((resolve, reject) => {
+    const onError = (error: Error): void => {
+      child.kill();
+      reject(error);
+    };
+    if (packed === null) child.stdin?.end(build.inline ?? '');
+    else packed.archive.once('error', onError).pipe(child.stdin!);
     child.once('error', (error) => reject(missing(error)));
     child.once('close', resolve);
   });
   await Promise.all(ends);
-  await leftovers.removeOutdated(code === 0).catch((error: unknown) => {
+  try {
+    await leftovers.removeOutdated(code === 0).finally(() => limited?.release());
+  } catch (error) {
     terminal.note(`note: the leftovers of earlier builds were not removed: ${reasonOf(error)}`);
-  });
-  if (code !== 0) throw failed(build, code, { last, isSeen: !options.isJson });
+  }
+  if (code === 0) return;
+  const limit = limits
+    ? explainByLimits(limits, last.join('\n'), isLegacy && hasBuildKit)
+    : undefined;
+  throw failed(build, code, { last, limit, isSeen: !options.isJson });
 }
 
 function usesLegacyBuilder(env: Terminal['env']): boolean {
@@ -289,7 +320,7 @@ function missing(error: Error): ClusterError {
 function failed(
   { service, image }: ImageBuild,
   code: number | null,
-  { last, isSeen }: { readonly last: readonly string[]; readonly isSeen: boolean },
+  { last, limit, isSeen }: { last: readonly string[]; limit: string | undefined; isSeen: boolean },
 ): ClusterError {
   const output = last.join('\n');
   const isUnreachable = /cannot connect to the docker daemon/i.test(output);
@@ -307,7 +338,8 @@ function failed(
     image,
     service,
     reason,
-    todo,
+    todo: limit ?? todo,
+    ...(limit !== undefined && { limit }),
     // Omit the output if the user has just seen it in the terminal.
     ...(isSeen ? {} : { output: last }),
   });

@@ -16,6 +16,9 @@ import type { Terminal } from '../terminal.ts';
 const buildsKeptMax = 2;
 /** BuildKit does not report the use of a stage that it skips, so a step that was not run again is kept for longer. */
 const unusedBuildsMax = 10;
+/** Each build from an archive leaves two copies of it. Pruning can invalidate the whole cache, so it waits until they are this large. */
+const outdatedArchiveBytesMax = 512 << 20;
+const archiveStep = /^(?:http url http:\/\/buildkit-session\/|copy \/context \/$)/;
 const callMsMax = 60_000;
 
 type Env = Terminal['env'];
@@ -28,6 +31,8 @@ interface Leftover {
   /** For the cache, BuildKit's description of the step, and how often any build has used it. */
   readonly step?: string;
   readonly uses?: number;
+  /** Set for a copy of a context that was sent as an archive. */
+  readonly archiveBytes?: number;
 }
 
 interface Leftovers {
@@ -80,7 +85,8 @@ export async function trackLeftovers(
         stdio: 'ignore',
       });
     const outdated = isLegacy ? [] : cache.filter((one) => isOutdated(one, cache));
-    if (outdated.length === 0) return;
+    const bytes = outdated.reduce((sum, { archiveBytes = Infinity }) => sum + archiveBytes, 0);
+    if (bytes < outdatedArchiveBytesMax) return;
     // BuildKit takes one regular expression, and keeps the entries that images or other entries need.
     const filters = JSON.stringify({ id: [outdated.map(({ id }) => id).join('|')] });
     await request(env, `POST /build/prune?filters=${encodeURIComponent(filters)}`);
@@ -115,11 +121,14 @@ function agedCache(
   after: Contents,
 ): readonly Leftover[] {
   const earlier = new Set(before.cache.map(({ id }) => id));
-  const hasGrown = after.cache.some(({ id }) => !earlier.has(id));
+  const hasGrown = after.cache.some(
+    (one) => !earlier.has(one.id) && one.archiveBytes === undefined,
+  );
   return after.cache.flatMap((entry) => {
     const own = known.find(({ id }) => id === entry.id);
     if (own === undefined) return earlier.has(entry.id) ? [] : entry;
-    return own.uses === entry.uses ? { ...entry, age: own.age + Number(hasGrown) } : entry;
+    const isOlder = hasGrown || entry.archiveBytes !== undefined;
+    return own.uses === entry.uses ? { ...entry, age: own.age + Number(isOlder) } : entry;
   });
 }
 
@@ -133,14 +142,17 @@ async function contentsOf(env: Env, isLegacy: boolean): Promise<Contents> {
   const images = new Map(rows.map((row) => [row.slice(0, 12), !row.endsWith(' <none>')]));
   // `docker system df` would also measure every volume.
   const usage = (isLegacy ? {} : await request(env, 'GET /system/df?type=build-cache')) as {
-    BuildCache?: readonly { ID: string; Description?: string; UsageCount: number }[] | null;
+    BuildCache?:
+      | readonly { ID: string; Description?: string; UsageCount: number; Size: number }[]
+      | null;
   };
-  const cache = (usage.BuildCache ?? []).map(({ ID, Description = '', UsageCount }) => ({
+  const cache = (usage.BuildCache ?? []).map(({ ID, Description = '', UsageCount, Size }) => ({
     id: ID,
     age: 0,
     // The description can contain build arguments.
-    step: String(hash32(Description)),
+    step: String(hash32(archiveStep.exec(Description)?.[0] ?? Description)),
     uses: UsageCount,
+    ...(archiveStep.test(Description) && { archiveBytes: Size }),
   }));
   return { images, cache };
 }

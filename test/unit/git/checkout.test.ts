@@ -224,6 +224,11 @@ test.each([
   );
 });
 
+test('a link cannot hide behind a name that is not UTF-8', () => {
+  const script = String.raw`ln -s /etc "$(printf '\377')"; ln -s . "$(printf '\357\277\275')"`;
+  expect(() => new Confinement(`${directoryAfter(script)}/shop`).checkLinks()).toThrow('not UTF-8');
+});
+
 test('a build reads only the repository, also after a link within it', () => {
   const root = `${directoryAfter('mkdir d; ln -s .. d/top; ln -s ./missing other')}/shop`;
   const confinement = new Confinement(root);
@@ -256,4 +261,18 @@ test('a build reads only the repository, also after a link within it', () => {
     '--build-context a=oci-layout:///a',
   ])
     expect(() => build({ flags: flags.split(' ') }), flags).toThrow('outside the repository');
+  for (const value of ['BUILDKIT_SYNTAX=a.test/b', 'TRELLIS_TOKEN'])
+    expect(() => build({ flags: ['--build-arg', value] }), value).toThrow('may not use');
+  for (const inline of [
+    '# syntax=a.test/b',
+    '\uFEFF#!/bin/x\r\n#escape=`\n #\tSYNTAX = docker/dockerfile:1 x',
+    '// syntax=a.test/b',
+    '{ "syntax": "a.test/b" }',
+  ])
+    expect(() => build({ inline }), inline).toThrow('may not begin with');
+  expect(() => build({ image: 'docker/dockerfile:1' })).toThrow('other builds run');
+  expect(build({ inline: '# syntax=docker/dockerfile:1.2\r\nFROM a' }).flags.at(-1)).toBe(
+    'BUILDKIT_SYNTAX=docker/dockerfile:1',
+  );
+  expect(build({ inline: '# A\n\nFROM a\n# syntax=b' }).flags.join()).not.toContain('SYNTAX');
 });
