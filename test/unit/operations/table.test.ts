@@ -96,6 +96,8 @@ const clientFlags = new Set([
   'apply --verbose',
   'apply --confine',
   'apply --local-images',
+  'apply --build-cpu',
+  'apply --build-memory',
   'git add --credentials-file',
   'forward --address',
   'plan --verbose',
