@@ -19,6 +19,7 @@ const levels = {
   restartWith: containerSettings.restartWith.level,
   update: serviceKind.fields.update?.level ?? firstLevel,
 } as const;
+const siteFieldsLevel = 9;
 const limits = Object.keys(levels) as readonly (keyof typeof levels)[];
 
 /**
@@ -40,9 +41,14 @@ export function withoutNewLimits(
       return files === '' ? [] : [`writes to ${files} in ${name}`];
     }),
   );
+  const ofSites = level < siteFieldsLevel ? removeSiteFields(desired) : [];
+  left.push(...ofSites);
   if (left.length === 0) return { text, notes: [] };
   const used = later.filter((name) => services.some(([, service]) => service[name] !== undefined));
-  const needed = Math.max(...used.map((name) => levels[name]));
+  const needed = Math.max(
+    ...used.map((name) => levels[name]),
+    ofSites.length > 0 ? siteFieldsLevel : 0,
+  );
   for (const [, service] of services)
     for (const name of used) Reflect.deleteProperty(service, name);
   return {
@@ -51,4 +57,23 @@ export function withoutNewLimits(
       `ignored until all hosts are upgraded and you run \`trellis env set level ${needed}\`: ${left.join(', ')}`,
     ],
   };
+}
+
+/** Keeps a `pathMatch` without which '/admin.php' would reach the same service past the rules of '/admin'. */
+function removeSiteFields(desired: object): readonly string[] {
+  const { sites = {} } = desired as { sites?: Record<string, Record<string, unknown> | null> };
+  return Object.entries(sites).flatMap(([name, site]) => {
+    if (site === null) return [];
+    const isNeeded =
+      site['pathMatch'] === 'prefix' &&
+      ['allow', 'basicAuth', 'forwardAuth'].some((rule) => rule in site) &&
+      Object.entries(sites).some(
+        ([outer, other]) => name.startsWith(`${outer}/`) && other?.['service'] === site['service'],
+      );
+    const fields = ['keepAuthorization', ...(isNeeded ? [] : ['pathMatch'])].filter(
+      (field) => field in site,
+    );
+    for (const field of fields) Reflect.deleteProperty(site, field);
+    return fields.map((field) => `${field} of ${name}`);
+  });
 }

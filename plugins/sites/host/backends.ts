@@ -118,12 +118,13 @@ function httpLines(site: DesiredSite, controlSocket: string): readonly string[] 
   return [
     `timeout server ${timeoutMs}ms`,
     ...(timeoutMs > dayMs ? [`timeout tunnel ${timeoutMs}ms`] : []),
+    ...(site.pathMatch === undefined ? [] : literalPathLines(path, site.pathMatch)),
     ...(allow === null ? [] : [...aclLines(`trellis_allowed var(${client}) -m ip`, allow), deny]),
     ...(site.basicAuth === undefined
       ? []
       : [
           `http-request auth realm ${name} unless { http_auth(${backendOf(name)}) }`,
-          'http-request del-header authorization',
+          ...(site.keepAuthorization ? [] : ['http-request del-header authorization']),
         ]),
     ...authRules(site, controlSocket),
     ...(site.isPrefixStripped === true && path !== '' ? stripLines(path) : []),
@@ -139,6 +140,19 @@ function httpLines(site: DesiredSite, controlSocket: string): readonly string[] 
     'retry-on conn-failure empty-response',
     'http-request disable-l7-retry if !METH_GET',
     ...(isSticky ? [`cookie ${cookie} insert indirect nocache httponly`] : []),
+  ];
+}
+
+/** Other spellings of the path, such as '/;x/api', are also routed to this backend. */
+function literalPathLines(path: string, match: DesiredSite['pathMatch']): readonly string[] {
+  const isPrefix = match === 'prefix';
+  const redirects = [
+    `http-request redirect code 308 location ${path}/?%[query] if { path ${path} } { query -m found }`,
+    `http-request redirect code 308 location ${path}/ if { path ${path} }`,
+  ];
+  return [
+    ...(isPrefix ? [] : redirects),
+    `http-request deny deny_status 400 unless { path_beg ${path}${isPrefix ? '' : '/'} }`,
   ];
 }
 

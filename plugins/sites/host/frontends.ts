@@ -8,7 +8,7 @@
 import { placeOfSite, isWildcard } from '../../../crdt/addresses/site-name.ts';
 import type { DesiredBalancer, DesiredSite } from '../schema/desired.ts';
 import { backendOf, files, aclLines, client, host, isOurs, site } from './labels.ts';
-import { guardedLines, siteRules } from './paths.ts';
+import { guardedLines, mapKey, siteRules } from './paths.ts';
 import { relayRules } from './relay.ts';
 import { authScript, usesAuth } from './forward-auth.ts';
 
@@ -103,11 +103,11 @@ function headerRules(hasTrust: boolean, when: (condition?: string) => string): r
 /** Returns the contents of the routing maps and scripts, by file name. They change only together with the configuration. */
 export function routeMaps(sites: readonly DesiredSite[]): Readonly<Record<string, string>> {
   const lines = { sites: [] as string[], wildcards: [] as string[], aliases: [] as string[] };
-  for (const { name, aliases } of sites) {
+  for (const { name, aliases, pathMatch } of sites) {
     const place = placeOfSite(name);
     if (place.kind === 'tcp') continue;
     if (isWildcard(name)) lines.wildcards.push(`${name.slice(2)} ${backendOf(name)}\n`);
-    else lines.sites.push(`${name}/ ${backendOf(name)}\n`);
+    else lines.sites.push(`${mapKey(name, pathMatch)} ${backendOf(name)}\n`);
     for (const alias of aliases) lines.aliases.push(`${alias} ${place.domain}\n`);
   }
   return {

@@ -91,8 +91,14 @@ function guardedDomains(
   return domains;
 }
 
-function isRestricted({ allow, basicAuth, auth }: DesiredSite): boolean {
-  return allow !== null || basicAuth !== undefined || auth !== undefined;
+/** A site with `pathMatch` may publish only a part of its service, so '/api/../admin' must not reach it. */
+function isRestricted({ allow, basicAuth, auth, pathMatch }: DesiredSite): boolean {
+  return (allow ?? basicAuth ?? auth ?? pathMatch) !== undefined;
+}
+
+/** Returns the start of the domain and path of a site's requests. Lookups append a slash to the path. */
+export function mapKey(name: string, pathMatch: DesiredSite['pathMatch']): string {
+  return pathMatch === 'prefix' ? name : `${name}/`;
 }
 
 /**
@@ -102,7 +108,7 @@ function isRestricted({ allow, basicAuth, auth }: DesiredSite): boolean {
 export function guardedLines(sites: readonly DesiredSite[]): readonly string[] {
   const entries = new Map<string, string>();
   for (const [name, one] of [...guardedDomains(sites).values()].flatMap((all) => [...all])) {
-    const key = `${name.toLowerCase()}/`;
+    const key = mapKey(name, one.pathMatch).toLowerCase();
     if (isRestricted(one)) entries.set(key, backendOf(one.name).toLowerCase());
     else if (!entries.has(key)) entries.set(key, unrestricted);
   }

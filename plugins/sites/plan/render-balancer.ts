@@ -85,7 +85,7 @@ export function portKey({ site, port }: ResolvedSite): string | null {
 
 export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): DesiredSite {
   const { site, tls } = one;
-  const { protocol, basicAuth, isPrefixStripped } = site;
+  const { protocol, basicAuth, keepAuthorization, isPrefixStripped, pathMatch } = site;
   const pool = poolKey(one);
   return {
     name: site.name,
@@ -105,6 +105,8 @@ export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): Desi
       },
     }),
     ...(isPrefixStripped === undefined ? {} : { isPrefixStripped }),
+    ...(keepAuthorization && { keepAuthorization }),
+    ...(pathMatch && { pathMatch }),
     include: contentLines(site.include ?? ''),
   };
 }

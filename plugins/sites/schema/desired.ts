@@ -19,7 +19,10 @@ export interface DesiredBalancer {
   readonly plan: string;
 }
 
-type UnchangedFields = Pick<Site, 'name' | 'protocol' | 'basicAuth' | 'isPrefixStripped'>;
+type UnchangedFields = Pick<
+  Site,
+  'name' | 'protocol' | 'basicAuth' | 'keepAuthorization' | 'isPrefixStripped' | 'pathMatch'
+>;
 
 export interface DesiredSite extends UnchangedFields {
   /** The key of the backend pool that the site routes to, or null if the site has no backend. */

@@ -17,7 +17,7 @@ import {
   readDomain,
   readSiteName,
 } from '../../../crdt/addresses/site-name.ts';
-import { siteProtocols, type Site, type SiteProtocol } from './site.ts';
+import { pathMatches, siteProtocols, type Site, type SiteProtocol } from './site.ts';
 import type { Form, Kind, Named, ObjectSpec } from '../../../crdt/kinds/field.ts';
 import {
   isText,
@@ -33,7 +33,10 @@ import { listForm, networksForm } from '../../../crdt/kinds/lists.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 
 export interface SiteSpec
-  extends ObjectSpec, Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped'> {
+  extends
+    ObjectSpec,
+    Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped' | 'keepAuthorization'> {
+  readonly keepAuthorization?: boolean;
   readonly isSticky?: boolean;
   readonly isPrefixStripped?: boolean;
 }
@@ -243,6 +246,16 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       ...routingOnly,
       isFreeText: true,
     },
+    keepAuthorization: {
+      title: 'Authorization header',
+      promotion: 'travels',
+      about:
+        'Passes the `Authorization` header on to the service after `basicAuth` has checked it.',
+      example: 'true',
+      form: mark,
+      level: 9,
+      ...routingOnly,
+    },
     forwardAuth: {
       title: 'forward authentication',
       promotion: 'initial',
@@ -272,6 +285,16 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'true',
       form: mark,
       level: 7,
+      ...routingOnly,
+    },
+    pathMatch: {
+      title: 'path matching',
+      promotion: 'travels',
+      about:
+        'Matches the path of `example.com/api` by its characters, and rejects other spellings. `prefix` also covers `/api.php`, and `subpaths` only the paths that start with `/api/`. By default, whole segments match.',
+      example: 'prefix',
+      form: oneOf(pathMatches),
+      level: 9,
       ...routingOnly,
     },
     include: {
@@ -307,6 +330,8 @@ function checkCombinations(spec: Partial<SiteSpec>, { fields, path, errors }: Fi
       report(field, 'only applies to domains: a TCP site forwards traffic unchanged');
   if (spec.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
     report('stripPrefix', 'only applies to a site with a path, such as example.com/tool');
+  if (place.kind === 'tcp' || place.path === '')
+    report('pathMatch', 'only applies to a site with a path, such as example.com/tool');
   if (place.kind === 'tcp' || place.path !== '' || isWildcard(place.domain))
     report('aliases', 'only applies to a site that covers one entire domain');
 }

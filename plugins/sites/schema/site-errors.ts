@@ -17,7 +17,10 @@ export interface SiteError extends ErrorDetails {
   readonly words: string;
 }
 
-type CheckedSite = Omit<Site, 'id' | 'source' | 'isSticky' | 'isPrefixStripped'>;
+type CheckedSite = Omit<
+  Site,
+  'id' | 'source' | 'isSticky' | 'isPrefixStripped' | 'keepAuthorization'
+>;
 
 export interface SiteContext {
   /** Looks up a service. Returns undefined if it does not exist, or null if it is invalid, which is reported elsewhere. */

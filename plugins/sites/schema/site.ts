@@ -5,6 +5,8 @@ import type { HostId } from '../../../crdt/ids.ts';
 export const siteProtocols = ['http', 'https', 'h2c'] as const;
 export type SiteProtocol = (typeof siteProtocols)[number];
 
+export const pathMatches = ['prefix', 'subpaths'] as const;
+
 export interface Site extends Named {
   /** The site's domain, domain and path, or TCP port; see `site-name.ts`. */
   readonly name: string;
@@ -35,6 +37,10 @@ export interface Site extends Named {
   readonly forwardAuth?: string;
   readonly authHeaders?: readonly string[];
   readonly isPrefixStripped?: true;
+  /** Matches the path by its characters, as other proxies do. By default, whole segments match in any spelling. */
+  readonly pathMatch?: (typeof pathMatches)[number];
+  /** Passes the password of `basicAuth` on to the service. */
+  readonly keepAuthorization?: true;
   /** Custom configuration lines for the site's haproxy backend. */
   readonly include?: string;
 }
