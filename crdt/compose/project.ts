@@ -2,7 +2,7 @@
  * Collects the project-wide information that is needed to read each service: the other services and the top-level
  * declarations.
  */
-import type { MapEntry } from '../file/file-tree.ts';
+import type { FileNode, MapEntry } from '../file/file-tree.ts';
 import { builtName } from './build.ts';
 import { isScaledToZero } from './replicas.ts';
 import { fieldNames } from './fields.ts';
@@ -14,6 +14,7 @@ import { readDeclaredFiles } from './top-files.ts';
 import { readNetworks } from './top-networks.ts';
 import { readVolumes } from './top-volumes.ts';
 import { labelsIn } from './jobs.ts';
+import { readProxyFacts } from './proxies/proxy-facts.ts';
 import { flag } from '../file/field-reader.ts';
 
 export function projectOf(
@@ -44,7 +45,8 @@ export function projectOf(
     hasLabelSites:
       fromLabels !== undefined &&
       flag(fromLabels, `${extensionKey}.sitesFromLabels`, loading.errors) === true,
-    middlewares: middlewaresIn([...active, ...idle]),
+    proxy: readProxyFacts(nodeAt(top.get(extensionKey)?.value, 'proxy'), loading.errors),
+    labels: new Map([...active, ...idle].map(({ key, value }) => [key, allLabelsIn(value)])),
     adopted: textsOf(nodeAt(top.get(extensionKey)?.value, 'adopted')),
     imported: cluster.imported ?? [],
     containers,
@@ -120,11 +122,9 @@ function linksIn(
   return links;
 }
 
-function middlewaresIn(services: readonly MapEntry[]): Project['middlewares'] {
-  return services
-    .flatMap(({ value }) => [
-      ...labelsIn(nodeAt(value, 'deploy', 'labels')),
-      ...labelsIn(nodeAt(value, 'labels')),
-    ])
-    .filter(([name]) => /^traefik\.http\.middlewares\./i.test(name));
+function allLabelsIn(service: FileNode): ReadonlyMap<string, string> {
+  return new Map([
+    ...labelsIn(nodeAt(service, 'deploy', 'labels')),
+    ...labelsIn(nodeAt(service, 'labels')),
+  ]);
 }

@@ -342,6 +342,7 @@ function storageOf(
     'composeLabels',
     'copies',
     'paths',
+    'proxy',
     'secrets',
     'role',
     'sites',

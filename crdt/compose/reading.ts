@@ -12,6 +12,7 @@ import type { Variables } from './variables.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
 import { variablesAt, type Loading } from './parse-file.ts';
 import type { PrivateFile } from './project-files.ts';
+import type { ProxyFacts } from './proxies/proxy-facts.ts';
 import type { ProjectSecrets } from './secrets/project-secrets.ts';
 
 export interface Project extends Loading {
@@ -20,8 +21,9 @@ export interface Project extends Loading {
   /** Suggested commands for reverse proxy routes; see `proxies/site-hints.ts`. */
   readonly siteHints: ComposeWarning[];
   readonly hasLabelSites: boolean;
-  /** The labels of all services that define Traefik middlewares. */
-  readonly middlewares: readonly (readonly [name: string, value: string])[];
+  readonly proxy: ProxyFacts;
+  /** The labels of every service, also of those that are not enabled, which may define Traefik middlewares. */
+  readonly labels: ReadonlyMap<string, ReadonlyMap<string, string>>;
   /** The directories that `trellis adopt` has copied to the project's storage, and that are therefore not uploaded. */
   readonly adopted: readonly string[];
   /** The host directories of which the project's storage has a copy that replaces them. */

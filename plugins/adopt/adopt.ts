@@ -61,7 +61,7 @@ export async function adopt(
   const plan = await planOf(context, found, bytes);
   if (losses.length > 0 && !given.force)
     refuse(
-      `${name} is left as it is, because:\n${losses.map((line) => `  ${line}`).join('\n')}`,
+      `${name} is left as it is, because:\n${losses.map((line) => `  ${line.replaceAll('\n', ' ')}`).join('\n')}`,
       `resolve each point, or add --force to accept them`,
     );
   if (given.dryRun) return { plan, result: [] };
@@ -130,6 +130,7 @@ async function planOf(
   );
   const started = files.services.map(({ name }) => name);
   return [
+    `read the project in ${files.directory}`,
     `copy ${formatBytes(bytes)} to ${projectsDir}/${request.project} while the project runs`,
     ...[...sources].map(([part, source]) => `  ${source} to ${part}`),
     ...(stopped.length === 0

@@ -7,7 +7,7 @@ import { firstOf } from '../../crdt/listed.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { refuse } from '../../daemon/errors.ts';
 import { storedDirectories } from './mounts.ts';
-import { docker, inspectImage, nameOf, type Container } from './originals.ts';
+import { docker, inspectImage, nameOf, portBindingsOf, type Container } from './originals.ts';
 
 export const recreateAdvice =
   'make the file and .env say what should run, and run `docker compose up -d --force-recreate`';
@@ -15,6 +15,39 @@ export const recreateAdvice =
 /** Programs recreate these files. */
 const scratchPattern =
   /^\/((var\/)?(tmp|run|lock)|var\/(cache|log)|dev|(usr\/)?sbin\/docker-init)(\/|$)|\/(__pycache__|\.cache)(\/|$)|(\.pid|_history)$/;
+
+/**
+ * Returns the container with the ID of `image`, if that has the same contents. With the containerd store, a rebuild
+ * gives an unchanged image a new ID and removes the old one, and Docker Compose keeps the container.
+ */
+export async function withCurrentImageId(
+  container: Container,
+  image: string,
+  inspect = inspectImage,
+): Promise<Container> {
+  const { digest, platform } = (container as Described).ImageManifestDescriptor ?? {};
+  if (platform === undefined) return container;
+  const name = [platform.os, platform.architecture, platform.variant ?? []].flat().join('/');
+  const [whole, part] = [await inspect(image), await inspect(image, `--platform=${name}`)];
+  const isSame =
+    whole !== undefined && (part as Described | undefined)?.Descriptor?.digest === digest;
+  return isSame ? { ...container, Image: whole.Id } : container;
+}
+
+interface Descriptor {
+  readonly digest: string;
+  readonly platform?: {
+    readonly os: string;
+    readonly architecture: string;
+    readonly variant?: string;
+  };
+}
+
+/** Docker 28 reports these with the containerd store. */
+interface Described {
+  readonly ImageManifestDescriptor?: Descriptor;
+  readonly Descriptor?: Descriptor;
+}
 
 /** Returns the directories to copy, each with its path in the storage. Throws if the mounts are not those of the file. */
 export async function sourcesOf(
@@ -94,9 +127,6 @@ export async function changesIn(
     ...actual.filter((one) => !wanted.includes(one) && !image?.Env?.includes(one)),
   ];
   const isDefault = service.command.length === 0 && service.entrypoint === undefined;
-  const bindings = Object.values(
-    (HostConfig.PortBindings ?? {}) as Record<string, { HostPort: string }[]>,
-  ).flat();
   const isEqual = {
     command:
       String(Config.Cmd ?? []) ===
@@ -107,8 +137,8 @@ export async function changesIn(
         !/^(traefik|caddy)/.test(name) ||
         (service.labels?.[name] ?? image?.Labels?.[name]) === value,
     ),
-    ports: bindings.every(({ HostPort }) =>
-      service.ports.some(({ host }) => host === Number.parseInt(HostPort, 10)),
+    ports: portBindingsOf(container).every((binding) =>
+      service.ports.some(({ host }) => host === Number.parseInt(binding.host, 10)),
     ),
     networks:
       Object.keys(NetworkSettings.Networks).length <=

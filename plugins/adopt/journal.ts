@@ -19,9 +19,8 @@ import { defineState, StateFile } from '../shared/state.ts';
 import { bindMounts } from './mounts.ts';
 import { containerIds, originalShape, startOriginals } from './originals.ts';
 import { instanceRows } from '../../daemon/sdk/services.ts';
-import { writeByRename } from '../shared/managed-file.ts';
+import { statOf, writeByRename } from '../shared/managed-file.ts';
 import { oneAtATime } from '../shared/one-at-a-time.ts';
-import { orNull } from '../shared/system-calls.ts';
 import type { Service } from '../../crdt/objects.ts';
 
 const entryShape = z.object({
@@ -117,7 +116,7 @@ export class Journal {
       refuse(`containers of ${project} still run under Trellis`, 'see `trellis ps`');
     await startOriginals(entry.originals, timers);
     const [path = '', written, previous = ''] = entry.hints ?? [];
-    if ((await orNull(readFile(path, 'utf8'))) === written) await writeHints(path, previous);
+    if (await hasContent(path, written)) await writeHints(path, previous);
     await this.save(project, { ...entry, phase: 'copying' });
   }
 
@@ -172,6 +171,13 @@ export function describeSharing(services: readonly Service[]): string {
   );
   if (shared.length === 0) return 'each with its own data';
   return `and both write to ${firstOf([...new Set(shared)], 5)}, which can corrupt those files`;
+}
+
+/** Another user may have replaced the file with a link or a pipe. */
+async function hasContent(path: string, text = ''): Promise<boolean> {
+  const found = await statOf(path);
+  const isAlike = found?.isFile() === true && found.size === Buffer.byteLength(text);
+  return isAlike && (await readFile(path, 'utf8')) === text;
 }
 
 /** The file belongs to the owner of its directory, who edits the project. */

@@ -28,18 +28,87 @@ export async function containerIds(...options: readonly string[]): Promise<reado
     .filter(Boolean);
 }
 
-export async function inspectContainers(): Promise<readonly Container[]> {
-  const ids = await containerIds('--all');
+async function inspect<Info>(kind: string, ids: readonly string[]): Promise<Info[]> {
   if (ids.length === 0) return [];
-  // If a container has been removed since, the command fails but still prints the others.
-  const { stdout, stderr } = await runTool('docker', ['container', 'inspect', ...ids]);
-  if (!stdout.includes('{')) throw new Error(stderr);
-  return JSON.parse(stdout) as Container[];
+  // If an object has been removed since, the command fails but still prints the others.
+  const { stdout, stderr } = await runTool('docker', [kind, 'inspect', ...ids]);
+  if (!stdout.includes(kind === 'image' ? '[' : '{')) throw new Error(stderr);
+  return JSON.parse(stdout) as Info[];
 }
 
-export async function inspectImage(name: string): Promise<ImageInspectInfo | undefined> {
-  const { code, stdout } = await runTool('docker', ['image', 'inspect', '--', name]);
+export async function inspectContainers(): Promise<readonly Container[]> {
+  const all = await inspect<Container>('container', await containerIds('--all'));
+  const images = await inspect<ImageInspectInfo>('image', [
+    ...new Set(all.map(({ Image }) => Image)),
+  ]);
+  return all.map((container) => {
+    const inherited = images.find(({ Id }) => Id === container.Image)?.Config?.Labels ?? {};
+    const Labels = withoutClaims(container.Config.Labels, inherited);
+    return { ...container, Config: { ...container.Config, Labels } };
+  });
+}
+
+type Labels = Readonly<Record<string, string>>;
+
+/** A container inherits its image's labels, with which any image could join a project and name files for root to read. */
+function withoutClaims(labels: Labels, ofImage: Labels): Record<string, string> {
+  const hash = 'com.docker.compose.config-hash';
+  const isFromCompose = hash in labels && labels[hash] !== ofImage[hash];
+  const isClaim = (name: string, value: string): boolean =>
+    name.startsWith('com.docker.compose.') &&
+    (isFromCompose
+      ? name.endsWith('.environment_file') && value === ofImage[name]
+      : name in ofImage);
+  return Object.fromEntries(
+    Object.entries(labels).filter(([name, value]) => !isClaim(name, value)),
+  );
+}
+
+export async function inspectImage(
+  name: string,
+  ...options: readonly string[]
+): Promise<ImageInspectInfo | undefined> {
+  const { code, stdout } = await runTool('docker', ['image', 'inspect', ...options, '--', name]);
   return code === 0 ? (JSON.parse(stdout) as ImageInspectInfo[])[0] : undefined;
+}
+
+export function envOf({ Config }: Container): ReadonlyMap<string, string> {
+  return new Map(
+    (Config.Env ?? []).flatMap((one) =>
+      one.includes('=') ? [one.split(/=(.*)/s, 2) as [string, string]] : [],
+    ),
+  );
+}
+
+interface PortBinding {
+  /** As in `80/tcp`. */
+  readonly container: string;
+  readonly host: string;
+  readonly address: string;
+  readonly isPublic: boolean;
+}
+
+export function portBindingsOf({ HostConfig }: Container): readonly PortBinding[] {
+  const all = (HostConfig.PortBindings ?? {}) as Record<
+    string,
+    { HostIp: string; HostPort: string }[] | null
+  >;
+  return Object.entries(all).flatMap(([container, bindings]) =>
+    (bindings ?? []).map(({ HostIp: address, HostPort: host }) => ({
+      container,
+      host,
+      address,
+      isPublic: ['', '0.0.0.0', '::'].includes(address),
+    })),
+  );
+}
+
+/** Returns the host's port for a container's port, if that is 80 or 443 on all addresses, or on the host's network. */
+export function publicPortOf(container: Container, port: string): string | undefined {
+  if (container.HostConfig.NetworkMode === 'host') return port;
+  return portBindingsOf(container).find(
+    (one) => one.container === `${port}/tcp` && one.isPublic && /^(80|443)$/.test(one.host),
+  )?.host;
 }
 
 export function composeLabel({ Config }: Container, name: string): string {
@@ -50,7 +119,7 @@ export function nameOf({ Name }: Container): string {
   return Name.slice(1);
 }
 
-/** Leaves out the containers of `docker compose run`, and those that only inherit labels from their image. */
+/** Leaves out the containers of `docker compose run`. */
 export function composeProjects(
   all: readonly Container[],
 ): ReadonlyMap<string, readonly Container[]> {

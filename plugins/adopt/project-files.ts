@@ -3,6 +3,7 @@ import { statSync } from 'node:fs';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { parseDocument } from 'yaml';
 import { objectsIn } from '../../crdt/compose/export/objects.ts';
+import type { ProxyFacts } from '../../crdt/compose/proxies/proxy-facts.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { refuse } from '../../daemon/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
@@ -14,6 +15,7 @@ import {
 } from '../../daemon/sdk/apply.ts';
 import { callOf, selfHost } from '../../daemon/sdk/operations.ts';
 import { composeLabel, type Container } from './originals.ts';
+import { assertOwnFile, withTrustedPaths } from './trusted-paths.ts';
 
 export const hintsName = 'trellis.hints.yaml';
 
@@ -25,6 +27,7 @@ export interface Request {
   readonly profile: readonly string[] | undefined;
   readonly containers: readonly Container[];
   readonly sitesFromLabels: boolean;
+  readonly proxy?: ProxyFacts;
   /** The services of the reverse proxy that sites replace. */
   readonly replaced: readonly string[];
   /** The host directories that are copied into the project. */
@@ -41,11 +44,8 @@ export interface ProjectFiles extends DesiredInput {
   readonly applyArguments: readonly string[];
 }
 
-export async function readFiles(
-  context: OperationContext,
-  request: Request,
-): Promise<ProjectFiles> {
-  const { project, role, profile, containers } = request;
+/** Reads the Compose files that the newest container names. */
+function startedFrom({ project, containers }: Request) {
   const newest = containers.toSorted((a, b) => Date.parse(b.Created) - Date.parse(a.Created))[0]!;
   const directory = composeLabel(newest, 'project.working_dir');
   const pathsIn = (label: string): string[] =>
@@ -54,7 +54,8 @@ export async function readFiles(
       .flatMap((name) => (name === '' ? [] : resolve(directory, name)));
   const [paths, envPaths] = [pathsIn('project.config_files'), pathsIn('project.environment_file')];
   const todo = `put it back, or run \`docker compose -p ${composeLabel(newest, 'project')} up -d --force-recreate\` in the directory that has it now`;
-  const files = projectDirectory(directory);
+  const mounts = containers.flatMap(({ Mounts }) => Mounts);
+  const files = withTrustedPaths(projectDirectory(directory), directory, mounts);
   const read = (path: string): { fileName: string; text: string } => ({
     fileName: relative(directory, path),
     text:
@@ -68,6 +69,16 @@ export async function readFiles(
       `${project} was started with --project-directory`,
       `move ${basename(paths[0]!)} to ${directory}, and start it from there`,
     );
+  return { directory, files, paths, envPaths, first, more, read };
+}
+
+export async function readFiles(
+  context: OperationContext,
+  request: Request,
+): Promise<ProjectFiles> {
+  const { project, role, profile } = request;
+  const { directory, files, paths, envPaths, first, more, read } = startedFrom(request);
+  assertOwnFile(join(directory, hintsName));
   const before = files.text(hintsName) ?? '';
   const hints = withHints(before, directory, request);
   const hintsText = hints ?? before;
@@ -115,7 +126,7 @@ export async function readFiles(
 function withHints(
   text: string,
   directory: string,
-  { containers, sitesFromLabels, replaced }: Request,
+  { containers, sitesFromLabels, proxy, replaced }: Request,
 ): string | null {
   const hints = parseDocument(text);
   const [error] = hints.errors;
@@ -134,10 +145,11 @@ function withHints(
     .map(({ Source }) => relative(directory, Source) || '.');
   if (adopted.length > 0) hints.setIn(['x-trellis', 'adopted'], [...new Set(adopted)].toSorted());
   if (sitesFromLabels) hints.setIn(['x-trellis', 'sitesFromLabels'], true);
+  if (proxy !== undefined) hints.setIn(['x-trellis', 'proxy'], proxy);
   for (const name of replaced)
     hints.setIn(['services', name], { profiles: ['replaced-by-sites'], scale: 0 });
   if (text === '')
     hints.commentBefore =
       ' `trellis apply` merges this file into the Compose file. Keep the two together.';
-  return adopted.length + replaced.length > 0 || sitesFromLabels ? String(hints) : null;
+  return adopted.length + replaced.length > 0 || sitesFromLabels || proxy ? String(hints) : null;
 }

@@ -1,27 +1,27 @@
 /** Works out what an adoption copies, stops and loses. It changes nothing. */
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { firstOf } from '../../crdt/listed.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { refuse } from '../../daemon/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { runtimeOf } from '../../daemon/sdk/images.ts';
 import { callOf, notFound, selfHost } from '../../daemon/sdk/operations.ts';
-import { changesIn, recreateAdvice, sourcesOf } from './compare.ts';
+import { changesIn, recreateAdvice, sourcesOf, withCurrentImageId } from './compare.ts';
 import type { Sources } from './copy.ts';
 import {
   composeLabel,
   composeProjects,
   inspectContainers,
   inspectImage,
-  isManaged,
   nameOf,
   originalOf,
   type Container,
   type Original,
 } from './originals.ts';
-import { hintsName, readFiles, type ProjectFiles, type Request } from './project-files.ts';
-import { hasRoutes, isProxy, lacksSite, refuseOwnRules } from './proxy.ts';
+import { readFiles, type ProjectFiles, type Request } from './project-files.ts';
+import { withSites } from './sites.ts';
+import { declaredRoutes, inheritedSettings } from './proxy.ts';
+import { assertTrustedLinks } from './trusted-paths.ts';
 import { clusterName, projectsDir } from '../../crdt/compose/project-name.ts';
 import { hostPathOfPart } from '../../crdt/compose/imported-paths.ts';
 import { assertOnlyUser, importedMountPuts, locate } from './import-rules.ts';
@@ -73,7 +73,11 @@ export async function survey(context: OperationContext, given: Given): Promise<S
   const images = new Map<string, string>();
   const losses: string[] = [];
   const secrets = (files.params['secrets'] ?? {}) as Record<string, string>;
-  for (const [container, service] of pairs) {
+  const mounts = containers.flatMap(({ Mounts }) => Mounts);
+  for (const [original, service] of pairs) {
+    const container = await withCurrentImageId(original, service.image);
+    await assertSameImage(context, container, service, files);
+    if (request.sitesFromLabels) assertRoutesInFile(container, service);
     for (const [part, source] of await sourcesOf(container, service)) {
       // A path inside an imported directory is copied with that directory.
       if (hostPathOfPart(part) !== null && part.split('/').length > 2) continue;
@@ -81,9 +85,9 @@ export async function survey(context: OperationContext, given: Given): Promise<S
         refuse(`the containers use two directories for ${part}`, recreateAdvice);
       if (!existsSync(source))
         refuse(`the daemon cannot see ${source}`, 'run the daemon as root, outside a container');
+      assertTrustedLinks(source, mounts);
       sources.set(part, source);
     }
-    await assertSameImage(context, container, service, files);
     images.set(service.image, container.Image);
     if (
       !container.State.Running &&
@@ -117,40 +121,6 @@ async function directoriesToImport(
   assertOnlyUser(node, { project: request.project, host }, paths);
   for (const path of paths) await locate(path, { root: projectsDir, services, host });
   return paths;
-}
-
-/** Reads the project, and decides whether sites replace its reverse proxy. `all` is null if they must not. */
-async function withSites(
-  context: OperationContext,
-  plain: Request,
-  all: readonly Container[] | null,
-): Promise<Pick<Survey, 'request' | 'files' | 'proxies'>> {
-  const { containers } = plain;
-  const isRouted = all !== null && containers.some(hasRoutes);
-  const proxies = isRouted
-    ? all.filter((one) => one.State.Running && isProxy(one) && !isManaged(one))
-    : [];
-  const replaced = proxies.flatMap((one) =>
-    containers.includes(one) ? composeLabel(one, 'service') : [],
-  );
-  let request = { ...plain, replaced };
-  let files = await readFiles(context, request);
-  const declared = Object.keys(files.sites);
-  if (isRouted && containers.some((one) => !proxies.includes(one) && lacksSite(one, declared))) {
-    // The proxy may have been stopped for another project, but its rules were meant for this one too.
-    for (const proxy of proxies.length > 0 ? proxies : all.filter(isProxy))
-      await refuseOwnRules(proxy, join(files.directory, hintsName));
-    request = { ...request, sitesFromLabels: true };
-    files = await readFiles(context, request);
-  }
-  if (Object.keys(files.sites).length > 0 && proxies.length === 0) {
-    const {
-      taken: [taken],
-    } = await context.remote(nodeOf(context).self.host, callOf('lb/look', { ports: [80, 443] }));
-    if (taken !== undefined)
-      refuse(`sites need port ${taken.port}, which ${taken.by} uses`, 'stop it, or add --no-sites');
-  }
-  return { request, files, proxies };
 }
 
 /** A project that was removed with `trellis down` may have newer data than the original. */
@@ -203,6 +173,15 @@ function pairsOf(
   return pairs;
 }
 
+function assertRoutesInFile(container: Container, service: Service): void {
+  const names = inheritedSettings(container, service);
+  if (names.length > 0)
+    refuse(
+      `${nameOf(container)} has ${firstOf(names, 5)}, which its Compose file lacks, so its sites would too`,
+      'copy them from `docker inspect` into the file, or keep the proxy with --no-sites',
+    );
+}
+
 /** Another version of an image could migrate the data. */
 async function assertSameImage(
   context: OperationContext,
@@ -212,10 +191,11 @@ async function assertSameImage(
 ): Promise<void> {
   const isBuilt = files.images?.builds.some((build) => build.image === image) === true;
   const id = (await inspectImage(image))?.Id ?? (isBuilt ? container.Image : '');
-  if (id !== container.Image)
+  const isKept = (await inspectImage(container.Image)) !== undefined;
+  if (id !== container.Image || !isKept)
     refuse(
       `${nameOf(container)} does not run the image that is now named ${image}`,
-      `run \`docker compose up -d\` to update it, or \`docker tag ${container.Image.slice(7, 19)} ${image}\` to keep its version`,
+      `run \`docker compose up -d --force-recreate\` to update it${isKept ? `, or \`docker tag ${container.Image.slice(7, 19)} ${image}\` to keep its version` : ''}`,
     );
   const { images, services } = nodeOf(context).envView();
   const [stored, user] = [images.get(image), services.values().find((one) => one.image === image)];
@@ -265,7 +245,7 @@ function effectsOn(
   };
   return [
     ...line(
-      (one) => proxies.length > 0 && hasRoutes(one),
+      (one) => proxies.length > 0 && declaredRoutes([one]).length > 0,
       'would have no reverse proxy until adopted too',
     ),
     ...line(

@@ -3,9 +3,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { Candidate } from '../../plugins/adopt/answers.ts';
 import { eventually } from '../await.ts';
+import { condaProgram } from '../testbed/cached-files.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { installCompose } from '../testbed/docker-compose.ts';
-import { makeImage } from '../testbed/image.ts';
+import { dynamicLoader, makeImage, webImage } from '../testbed/image.ts';
 
 const logs = ['/named/log', '/directory/log', '/declared/log', '/named/inner/log', '/single.log'];
 /** Appends each line to all logs, and then to the witness on the host. A second writer would not get the lock. */
@@ -101,6 +102,17 @@ describe('adopt', { timeout: 240_000 }, () => {
       'mv compose.yaml.old compose.yaml',
     ],
     [
+      'trellis.hints.yaml is a link',
+      'ln -s /etc/hostname trellis.hints.yaml',
+      'rm trellis.hints.yaml',
+    ],
+    ['.env is not a regular file', 'mv .env old; mkfifo .env', 'mv old .env'],
+    [
+      '/etc/passwd, which no container mounts',
+      "sed -i.old 's,key.txt,/etc/passwd,' compose.yaml",
+      'mv compose.yaml.old compose.yaml',
+    ],
+    [
       'is available',
       'mkdir -p /srv/trellis; mount -t tmpfs -o size=8k none /srv/trellis',
       'umount /srv/trellis',
@@ -144,6 +156,46 @@ describe('adopt', { timeout: 240_000 }, () => {
     await run('trellis down notes --yes');
     await expect(adopt('notes')).rejects.toThrow('data of an earlier notes');
     expect(await expectWhole('notes')).toBe('compose');
+  });
+});
+
+describe('a project behind Traefik', { timeout: 240_000 }, () => {
+  test('is refused while the proxy is private, and then keeps its routes', async () => {
+    const traefik = await condaProgram('traefik');
+    await makeImage(host, 'traefik:3', {
+      programs: [traefik, dynamicLoader],
+      changes: [`ENTRYPOINT ["${traefik}"]`],
+    });
+    await webImage(host, 'web:1', 'hello');
+    const up = (ports: string) => {
+      host.writeFile(
+        '/root/blog/compose.yaml',
+        `services:
+  proxy:
+    image: traefik:3
+    command: [--providers.docker.exposedbydefault=false, '--entrypoints.web.address=:80', --global.checknewversion=false]
+    ports: ['${ports}']
+    volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']
+  web:
+    image: web:1
+    labels: ['traefik.enable=true', 'traefik.http.routers.web.rule=Host(\`blog.test\`)']
+  hidden:
+    image: web:1
+    labels: ['traefik.http.routers.hidden.rule=Host(\`hidden.test\`)']`,
+      );
+      return run('cd /root/blog; docker compose up -d');
+    };
+    await up('127.0.0.1:80:80');
+    await expect(adopt('blog --force')).rejects.toThrow('port 80 published only on 127.0.0.1');
+    await up('80:80');
+    await adopt('blog --force');
+    expect(await cluster.ask(0, 'site/ls')).toMatchObject([{ name: 'blog.test' }]);
+    await eventually(
+      async () => (await run(`curl -sH 'Host: blog.test' ${host.ip}`)) === 'hello\n',
+      patience,
+    );
+    expect(await cluster.json(0, ['apply', '-f', '/root/blog'])).toMatchObject({ changed: 0 });
+    await run('trellis down blog --yes');
   });
 });
 

@@ -5,10 +5,12 @@
 import type { FileNode, Place } from '../../file/file-tree.ts';
 import { nodeAt, toPlain } from '../nodes.ts';
 import type { DesiredFields, Named, Project, ServiceReading } from '../reading.ts';
-import { hasGlobalRules, type Route } from './routes.ts';
+import { isSecureSibling, servedRoutes, takesRequests } from './overlaps.ts';
+import { siteNameOf, type Route } from './route.ts';
+import { isEnabled } from './traefik.ts';
+import { flagSettings, unknownSettings, variableSettings } from './traefik-settings.ts';
 import { parseAuthUrl } from '../../addresses/auth-url.ts';
-import { readSiteName } from '../../addresses/site-name.ts';
-import { addSiteHints, routesOf } from './site-hints.ts';
+import { addSiteHints, serviceRoutes, targetOf } from './site-hints.ts';
 import { withoutUndefined } from '../reading.ts';
 
 type Sites = Record<string, DesiredFields>;
@@ -31,65 +33,51 @@ export function projectSites(
     for (const { service, fields } of services) if (service !== null) addSiteHints(service, fields);
     return declared;
   }
-  const [found, translated] = [{} as Sites, [] as Translated[]];
+  const readable = services.flatMap(({ service, fields }) => (service ? { service, fields } : []));
+  const isOptIn = showsOptIn(project, readable);
+  const all = readable.flatMap(({ service, fields }) => {
+    refuseGlobalRules(service, fields);
+    return serviceRoutes(service, fields).map((route) => ({ ...route, service }));
+  });
+  const found: Sites = {};
   const taken = new Set(Object.keys(declared ?? {}).map(siteNameOf));
-  for (const { service, fields } of services) {
-    if (service === null) continue;
-    const routes = routesOf(service, fields).flatMap(({ routes: own, at }) =>
-      own.map((route) => ({ ...route, at })),
-    );
-    refuseHiddenRules(service, fields, routes);
-    // A plain HTTP route beside an HTTPS one usually only redirects.
-    const secure = new Set(routes.flatMap((one) => (one.isPlainHttp ? [] : siteNameOf(one.site))));
-    for (const route of routes) {
-      const name = siteNameOf(route.site);
-      const refuse = (words: string): void => service.error(route.at, 'labels', words);
-      if (name === null) refuse(`has a route without an equivalent (${route.site}); ${byHand}`);
-      if (name === null || (route.isPlainHttp && secure.has(name))) continue;
-      translated.push({ ...route, name, service });
-      if (taken.has(name)) continue;
-      const site = siteOf(service, name, route);
-      if (Object.hasOwn(found, name) && JSON.stringify(found[name]) !== JSON.stringify(site))
-        refuse(`has one of several different routes for ${name}; ${declareAdvice(name)}`);
-      found[name] = site;
+  for (const route of servedRoutes(all)) {
+    const { service, at } = route;
+    const name = siteNameOf(route.site);
+    const refuse = (words: string): void => service.error(at, 'labels', words);
+    if (name === null) refuse(`has a route without an equivalent (${route.site}); ${byHand}`);
+    if (name === null || taken.has(name)) continue;
+    if (route.assumption !== undefined) {
+      const report = isOptIn && route.kind === 'traefik' ? 'error' : 'warn';
+      service[report](at, 'labels', `has a route for ${name} ${route.assumption}`);
     }
+    const site = siteOf(service, name, route);
+    const rival = all.find((other) => takesRequests(other, route));
+    if (Object.hasOwn(found, name) && JSON.stringify(found[name]) !== JSON.stringify(site))
+      refuse(`has one of several different routes for ${name}; ${declareAdvice(name)}`);
+    else if (rival !== undefined)
+      refuse(
+        `has a route, but ${rival.id} restricts or has priority over ${name}; ${declareAdvice(name)}`,
+      );
+    else if (route.isPlainHttp && all.some((other) => isSecureSibling(other, route)))
+      refuse(
+        `serves ${name} only over HTTP, and other paths of its domain over HTTPS; ${declareAdvice(name)}`,
+      );
+    found[name] = site;
   }
-  for (const inner of translated) if (!taken.has(inner.name)) refuseOpenedPaths(inner, translated);
   return { ...found, ...declared };
 }
 
-type Translated = Route & {
-  readonly name: string;
-  readonly at: Place;
-  readonly service: ServiceReading;
-};
-
-/** Sites match the longest path, in whole segments. That must not send a request past the rules that it meets today. */
-function refuseOpenedPaths(inner: Translated, all: readonly Translated[]): void {
-  const { name, service, at } = inner;
-  const refuse = (words: string): void => service.error(at, 'labels', words);
-  const hasMore = (one: Route, other: Route): boolean =>
-    one.untranslated.some((setting) => one.harmless?.includes(setting) !== true) ||
-    (['allow', 'basicAuth', 'forwardAuth'] as const).some(
-      (key) => one[key] !== undefined && String(one[key]) !== String(other[key]),
-    );
-  for (const outer of all.filter((one) => name.startsWith(`${one.name}/`))) {
-    if (hasMore(outer, inner) && (outer.priority ?? -Infinity) >= (inner.priority ?? 0))
-      refuse(`gives the protected ${outer.name} priority over ${name}; ${declareAdvice(name)}`);
-    if (hasMore(inner, outer) && outer.service === service && !inner.site.endsWith('/'))
-      refuse(
-        `also protects paths such as ${name}.php, which a site does not cover; if there are none, ${declareAdvice(name)}`,
-      );
-  }
+/** Whether the file shows that its Traefik serves only the containers with `traefik.enable=true`. */
+function showsOptIn(project: Project, services: readonly ReadService[]): boolean {
+  return (
+    [...project.labels.values()].some((labels) => isEnabled(labels, false)) ||
+    services.some(({ fields }) => /exposedbydefault\W+(f|0)/i.test(JSON.stringify(fields)))
+  );
 }
 
 function declareAdvice(name: string): string {
   return `declare ${name} with its access rules under \`x-trellis.sites\`, for example in trellis.hints.yaml`;
-}
-
-function siteNameOf(text: string): string | null {
-  const read = readSiteName(text);
-  return 'name' in read ? read.name : null;
 }
 
 function siteOf(
@@ -98,6 +86,7 @@ function siteOf(
   route: Route & { readonly at: Place },
 ): DesiredFields {
   const { at, protocol, forwardAuth, harmless = [] } = route;
+  const pathMatch = route.site.endsWith('/') ? 'subpaths' : 'prefix';
   for (const setting of route.untranslated)
     if (harmless.includes(setting))
       service.warn(at, 'labels', `has ${setting}, which site ${name} leaves out`);
@@ -113,31 +102,32 @@ function siteOf(
     tls: route.isPlainHttp ? 'off' : undefined,
     protocol: protocol === 'http' ? undefined : protocol,
     stripPrefix: (route.isPrefixStripped === true && name.includes('/')) || undefined,
+    pathMatch: name.includes('/') ? pathMatch : undefined,
     allow: route.allow,
     basicAuth: route.basicAuth,
+    keepAuthorization: route.keepAuthorization || undefined,
     forwardAuth: forwardAuth && withClusterName(forwardAuth, service.project),
     authHeaders: route.authHeaders?.length === 0 ? undefined : route.authHeaders,
   });
 }
 
-/** Refuses access rules that apply to the routes of other services. Caddy merges all blocks with the same address. */
-function refuseHiddenRules(
-  service: ServiceReading,
-  fields: DesiredFields,
-  routes: readonly Route[],
-): void {
-  const labels = Object.keys(fields['labels'] ?? {});
-  const isSeen = routes.some(
-    (one) => (one.basicAuth ?? one.forwardAuth ?? one.untranslated[0]) !== undefined,
-  );
-  if (
-    hasGlobalRules([JSON.stringify(fields, null, 1)]) ||
-    (!isSeen && labels.some((name) => /^caddy.*auth/.test(name)))
-  )
+/** Refuses the settings of a proxy that is still in the file, if they may apply to the routes of other services. */
+function refuseGlobalRules(service: ServiceReading, fields: DesiredFields): void {
+  const { command = [] } = fields as { command?: readonly string[] };
+  const settings = new Map([
+    ...variableSettings(targetOf(service, fields).env),
+    ...flagSettings([command].flat()),
+  ]);
+  const isTraefik = [...settings.keys()].some((key) => /^(entrypoints|providers)\./i.test(key));
+  const unknown = [
+    ...(isTraefik ? unknownSettings(settings) : []),
+    ...(/\/etc\/nginx\/htpasswd/.exec(JSON.stringify(fields)) ?? []),
+  ];
+  if (unknown.length > 0)
     service.error(
       service.entry.at,
       'labels',
-      `may miss access rules that this service adds to other routes; ${byHand}`,
+      `may miss access rules that this service adds to other routes with ${unknown.join(', ')}; ${byHand}`,
     );
 }
 

@@ -6,7 +6,9 @@ import { readSiteName } from '../../addresses/site-name.ts';
 import type { DesiredFields, ServiceReading } from '../reading.ts';
 import { warnAt, type ComposeWarning } from '../warnings.ts';
 import { labelsIn } from '../jobs.ts';
-import { caddyRoutes, nginxProxyRoutes, traefikRoutes, type Route } from './routes.ts';
+import type { ProxyKind } from './proxy-facts.ts';
+import type { Route, Target } from './route.ts';
+import { routesOf } from './routes.ts';
 import { shellQuote } from '../../text.ts';
 import type { Place } from '../../file/file-tree.ts';
 
@@ -16,42 +18,55 @@ import type { Place } from '../../file/file-tree.ts';
  */
 export type SiteHint = ComposeWarning;
 
+const sources: Readonly<Record<ProxyKind, string>> = {
+  traefik: 'Traefik labels',
+  'caddy-docker-proxy': 'caddy-docker-proxy labels',
+  'nginx-proxy': 'nginx-proxy variables',
+};
+
 /**
  * Suggests a `trellis site add` command for each route that a service declares for Traefik, Caddy or nginx-proxy.
  * `fields` is the service converted to the Trellis format.
  */
 export function addSiteHints(service: ServiceReading, fields: DesiredFields): void {
-  for (const { name, routes, at } of routesOf(service, fields)) {
-    for (const [site, route] of bySite(routes)) {
+  const routes = serviceRoutes(service, fields).filter((route) => route.isObstacle !== true);
+  for (const [kind, own] of Map.groupBy(routes, (route) => route.kind)) {
+    for (const [site, route] of bySite(own)) {
       const isValid = 'name' in readSiteName(route.site);
       const todo = isValid
         ? commandFor(service, { ...route, site })
         : `${JSON.stringify(route.site)} has no direct equivalent: see \`trellis site add --help\``;
-      const message = `${service.path}: Trellis does not use ${name} to route traffic; ${todo}`;
-      warnAt(service.project.siteHints, at, isValid ? site : '', message);
+      const message = `${service.path}: Trellis does not use ${sources[kind]} to route traffic; ${todo}`;
+      warnAt(service.project.siteHints, own[0]!.at, isValid ? site : '', message);
     }
   }
 }
 
-export function routesOf(
+/** Returns the labels and variables of a service, as a proxy would see them on its container. */
+export function targetOf(service: ServiceReading, fields: DesiredFields): Target {
+  const { labels = {}, env = {} } = fields as Record<string, Record<string, string> | undefined>;
+  return {
+    name: service.entry.key,
+    labels: new Map([...labelsIn(service.deploy('labels')), ...Object.entries(labels)]),
+    env: new Map(Object.entries(env)),
+  };
+}
+
+export function serviceRoutes(
   service: ServiceReading,
   fields: DesiredFields,
-): readonly { name: string; routes: readonly Route[]; at: Place }[] {
-  const { labels = {}, env = {} } = fields as Record<string, Record<string, string> | undefined>;
-  const ofSwarm = labelsIn(service.deploy('labels'));
-  const all = new Map([...service.project.middlewares, ...ofSwarm, ...Object.entries(labels)]);
-  const placeOf = (...from: string[]): Place =>
-    service.at(from.find((field) => service.fields.has(field)) ?? '');
-  const at = placeOf('labels', 'label_file', 'deploy');
-  return [
-    { name: 'Traefik labels', routes: traefikRoutes(all), at },
-    { name: 'caddy-docker-proxy labels', routes: caddyRoutes(all), at },
-    {
-      name: 'nginx-proxy variables',
-      routes: nginxProxyRoutes(new Map(Object.entries(env))),
-      at: placeOf('environment', 'env_file'),
-    },
-  ];
+): readonly (Route & { readonly kind: ProxyKind; readonly at: Place })[] {
+  const target = targetOf(service, fields);
+  const others = [...service.project.labels].flatMap(([name, labels]) =>
+    name === target.name ? [] : { name, labels, env: new Map<string, string>() },
+  );
+  return routesOf(target, others, service.project.proxy).map((route) => {
+    const from =
+      route.kind === 'nginx-proxy'
+        ? ['environment', 'env_file']
+        : ['labels', 'label_file', 'deploy'];
+    return { ...route, at: service.at(from.find((field) => service.fields.has(field)) ?? '') };
+  });
 }
 
 /**
