@@ -124,7 +124,7 @@ function staticFile({ form, settings }: Proxy): string {
     .join('');
 }
 
-async function startTraefik(proxy: Proxy, home: string): Promise<void> {
+async function createTraefik(proxy: Proxy, home: string): Promise<void> {
   const { form, settings, address = '0.0.0.0', labels = {}, dynamic = {} } = proxy;
   writeFileSync(join(home, 'dynamic.yml'), stringify(dynamic));
   if (form === 'yml' || form === 'toml')
@@ -138,8 +138,7 @@ async function startTraefik(proxy: Proxy, home: string): Promise<void> {
     `${home}:/etc/traefik`,
   ];
   await docker(
-    'run',
-    '-d',
+    'create',
     '--name=traefik',
     `-p${address}:80:80`,
     `-p${address}:443:443`,
@@ -169,7 +168,8 @@ async function startTraefik(proxy: Proxy, home: string): Promise<void> {
   );
 }
 
-async function untilTraefikRoutes({ dynamic }: Proxy): Promise<void> {
+async function startTraefik({ dynamic }: Proxy): Promise<void> {
+  await docker('start', 'traefik');
   await eventually(
     async () => {
       const text = await (await fetch('http://127.0.0.1:8080/api/rawdata')).text();
@@ -259,27 +259,32 @@ async function sendAll(project: Project): Promise<(string | null)[]> {
     new http.Agent({ keepAlive: true }),
     new https.Agent({ keepAlive: true, rejectUnauthorized: false }),
   ];
+  const send = ({ host, path, method, isSecure, from, headers }: Request) =>
+    new Promise<http.IncomingHttpHeaders>((resolve) => {
+      const options = {
+        host: '10.99.0.1',
+        path,
+        method,
+        localAddress: from,
+        agent: agents[Number(isSecure)]!,
+        servername: host.toLowerCase().replace(/(:\d+|\.)$/, ''),
+        headers: { ...headers, host },
+      };
+      (isSecure ? https : http)
+        .request(options, (response) =>
+          response.resume().on('end', () => resolve(response.headers)),
+        )
+        .on('error', () => resolve({}))
+        .end();
+    });
   const reached: (string | null)[] = [];
-  for (const { host, path, method, isSecure, from, headers } of requests.get(project)!) {
-    const options = {
-      host: '10.99.0.1',
-      path,
-      method,
-      localAddress: from,
-      agent: agents[Number(isSecure)]!,
-      servername: host.toLowerCase().replace(/(:\d+|\.)$/, ''),
-      headers: { ...headers, host },
-    };
-    const answer = Promise.withResolvers<string | null>();
-    (isSecure ? https : http)
-      .request(options, (response) =>
-        response
-          .resume()
-          .on('end', () => answer.resolve(response.headers['reached']?.toString() ?? null)),
-      )
-      .on('error', () => answer.resolve(null))
-      .end();
-    reached.push(await answer.promise);
+  for (const request of requests.get(project)!) {
+    const [first, host] = [await send(request), request.host.replace(/:\d+$/, '')];
+    // Over HTTPS, `redirectScheme` only sends a client to the same URL without the port, which is no refusal.
+    const isPortRemoved =
+      request.isSecure && host !== request.host && first.location?.startsWith(`https://${host}/`);
+    const last = isPortRemoved === true ? await send({ ...request, host }) : first;
+    reached.push(last['reached']?.toString() ?? null);
   }
   for (const agent of agents) agent.destroy();
   return reached;
@@ -287,7 +292,7 @@ async function sendAll(project: Project): Promise<(string | null)[]> {
 
 async function compare(proxy: Proxy, home: string): Promise<Outcome[]> {
   mkdirSync(home);
-  await startTraefik(proxy, home);
+  await createTraefik(proxy, home);
   const all = await inspectContainers();
   const found = (await findProxy(all))!;
   const translated = projects.map((project) => ({ project, ...translate(project, found, all) }));
@@ -298,7 +303,7 @@ async function compare(proxy: Proxy, home: string): Promise<Outcome[]> {
       ),
     );
   const sites = translated.flatMap((one) => one.sites);
-  if (sites.length > 0) await untilTraefikRoutes(proxy);
+  if (sites.length > 0) await startTraefik(proxy);
   const ofTraefik = await send();
   await docker('rm', '-f', 'traefik');
   await using _ = sites.length > 0 ? await startHaproxy(sites, home) : null;

@@ -47,15 +47,23 @@ test('no request that Traefik refuses or sends elsewhere reaches a service throu
 
 test.each(usualProxies)('with Traefik set up by $title, usual projects are served', ({ title }) => {
   const own = outcomes.filter(({ proxy }) => proxy === title);
-  const plain = own.filter(({ project }) => project.twist === '');
+  const secure = own.filter(
+    ({ project }) => project.twist === '' && JSON.stringify(project).includes('.tls"'),
+  );
   const answers = own.flatMap((one) => one.answers);
   const [byTraefik, byTrellis] = (['traefik', 'trellis'] as const).map(
     (side) => answers.filter((one) => one[side] !== null).length,
   );
-  expect(plain.filter((one) => one.answers.length > 0).length).toBeGreaterThan(plain.length / 3);
+  expect(secure.length).toBeGreaterThan(2);
+  expect(secure.filter((one) => one.answers.length === 0)).toEqual([]);
   expect(byTraefik).toBeGreaterThan(answers.length / 10);
   expect(byTraefik).toBeLessThan(answers.length * 0.9);
   expect(byTrellis).toBeGreaterThan(byTraefik! * 0.6);
+});
+
+test('behind the usual setups, a quarter of all projects is translated, although most have a twist', () => {
+  const own = outcomes.filter(({ proxy }) => usualProxies.some(({ title }) => title === proxy));
+  expect(own.filter(({ answers }) => answers.length > 0).length).toBeGreaterThan(own.length / 4);
 });
 
 test.each(restrictingProxies)('nothing is translated behind $title', ({ title }) => {
