@@ -5,15 +5,7 @@
  * its hosts. Only that action marks a request as allowed, so an error, or a haproxy without Lua, lets nothing through.
  */
 import type { DesiredSite, DesiredBalancer } from '../schema/desired.ts';
-import {
-  certificatePath,
-  checkerOf,
-  digest,
-  files,
-  host,
-  serverAddress,
-  serverOf,
-} from './labels.ts';
+import { certificatePath, checkerOf, digest, files, serverAddress, serverOf } from './labels.ts';
 
 const isAllowed = 'txn.trellis_authenticated';
 
@@ -60,7 +52,8 @@ end
 local function request_for(txn, path, is_reserved)
   local headers, uri, method = txn.http:req_get_headers(), txn.sf:pathq(), txn.sf:method()
   -- The service's rules for a domain may not match it in uppercase or with a trailing dot.
-  local authority = txn:get_var("${host}") .. (headers["host"][0]:match(":%d+$") or "")
+  local sent = headers["host"][0]:lower()
+  local authority = sent:match("^[^:]*"):gsub("%.+$", "") .. (sent:match(":%d+$") or "")
   local own = {
     ["host"] = authority,
     ["x-forwarded-host"] = authority,

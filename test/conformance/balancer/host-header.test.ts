@@ -1,8 +1,10 @@
 /** Tests with a real HAProxy that routing and forward authentication see the same site. */
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { candidate, freePort, startHaproxy } from './haproxy.ts';
 import type { RunningHaproxy } from './haproxy.ts';
@@ -76,4 +78,24 @@ test('tells the authentication service the name of the site, whatever the client
       api_key: 'k',
     });
   }
+});
+
+test('asks the authentication service again after a denial on the same connection', async () => {
+  const port = await freePort();
+  await serve(1, port, (_, response) => response.writeHead(403).end('no'));
+  const auth = { pool: 'web/http', path: '/verify', headers: [] };
+  await using haproxy = await startHaproxy(routes(port, [candidate(1)], { auth }), null);
+  const url = `http://127.0.0.1:${haproxy.port}/x`;
+  const args = [
+    '-s',
+    '-H',
+    'Host: a.test',
+    '-w',
+    ' %{http_code} %{num_connects}\n',
+    '-d',
+    'x',
+    url,
+    url,
+  ];
+  expect((await promisify(execFile)('curl', args)).stdout).toBe('no 403 1\nno 403 0\n');
 });
