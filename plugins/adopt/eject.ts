@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { dirname, isAbsolute, join } from 'node:path';
+import { isAtOrBelow } from '../../crdt/files/names.ts';
 import { refTo } from '../../crdt/files/secrets.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import { refuse } from '../../daemon/errors.ts';
@@ -83,6 +84,7 @@ export async function eject(
     );
     assertPrimary(node, storage);
     assertUnshared(await inspectContainers(), sources);
+    await assertNoLinkLeaves(directory, layout.dataPaths);
     await writeFileAtomic(join(directory, 'compose.yaml'), layout.compose);
   } catch (error) {
     // The directory may have filled the disk.
@@ -91,6 +93,19 @@ export async function eject(
     refuse(`cannot eject ${project}: ${reasonOf(error)}`, 'it continues under Trellis');
   }
   return { plan, result: nextSteps(project, directory) };
+}
+
+/** A container can have made a link in its volume, which Docker Compose would mount without a check. */
+export async function assertNoLinkLeaves(
+  directory: string,
+  paths: readonly string[],
+): Promise<void> {
+  const data = await resolveLinks(join(directory, 'data'));
+  for (const path of paths) {
+    const real = await resolveLinks(join(directory, path));
+    if (!isAtOrBelow(real, data))
+      throw new Error(`the mounted path ${path} is a link to ${real}, outside the project's data`);
+  }
 }
 
 function nextSteps(project: string, directory: string): readonly string[] {

@@ -13,6 +13,8 @@ export interface Standalone {
   readonly variables: ReadonlyMap<string, string>;
   /** The hash of an archive, or a secret, for each mounted path. */
   readonly files: ReadonlyMap<string, string | SecretMount>;
+  /** The mounted paths in the copy of the storage, such as 'data/volumes/db'. */
+  readonly dataPaths: readonly string[];
   readonly notes: readonly string[];
 }
 
@@ -27,12 +29,14 @@ export function standalone(
 ): Standalone {
   const context = exportContext({ project, services });
   const [files, notes] = [new Map<string, string | SecretMount>(), [] as string[]];
+  const dataPaths: string[] = [];
   const entries = services.map((service) => {
     const { name, keeps = {}, carries = {}, secrets = [] } = service;
     const stored = [
       ...storedDirectories(service, declared.get(name) ?? []),
       ...storedMounts(keeps),
     ];
+    dataPaths.push(...stored.map(({ source }) => `data/${source}`));
     const mounts = stored.map(
       ({ source, target, isReadOnly }) => `./data/${source}:${target}${isReadOnly ? ':ro' : ''}`,
     );
@@ -75,7 +79,7 @@ export function standalone(
   });
   if (compose.includes('x-secret='))
     notes.push('replace x-secret in compose.yaml with the options and password of its file server');
-  return { compose, variables: context.variables, files, notes };
+  return { compose, variables: context.variables, files, dataPaths, notes };
 }
 
 export function envLine(name: string, value: string): string {

@@ -1,13 +1,24 @@
 /** Resolves the symbolic links in a path. */
-import { realpath } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { readlink, realpath } from 'node:fs/promises';
+import { basename, dirname, isAbsolute, join } from 'node:path';
+
+/** As many as Linux follows. */
+const linksMax = 40;
 
 /**
  * Resolves the symbolic links in a path. If the path does not exist yet, resolves its nearest existing parent
- * directory.
+ * directory. A link whose target does not exist is followed too, because the target may be created later.
  */
-export async function resolveLinks(path: string): Promise<string> {
-  return await realpath(path).catch(async () =>
-    dirname(path) === path ? path : join(await resolveLinks(dirname(path)), basename(path)),
-  );
+export function resolveLinks(path: string): Promise<string> {
+  let links = 0;
+  const resolve = (next: string): Promise<string> =>
+    realpath(next).catch(async () => {
+      if (dirname(next) === next) return next;
+      const parent = await resolve(dirname(next));
+      const own = join(parent, basename(next));
+      const target = await readlink(own).catch(() => null);
+      if (target === null || ++links > linksMax) return own;
+      return await resolve(isAbsolute(target) ? target : `${parent}/${target}`);
+    });
+  return resolve(path);
 }
