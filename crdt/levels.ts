@@ -76,6 +76,9 @@ export const permissionsLevel = 8;
 /** The first feature level at which builds from Git have limits on CPU and memory. */
 export const buildLimitsLevel = 9;
 
+/** The first feature level at which hosts check the owners of resources in the edits that they receive. */
+export const ownersLevel = 9;
+
 /** Returns the directories that links may lead to, or undefined while no admin can allow any, so that existing links work. */
 export function linkTargets(view: {
   readonly needs?: number;
@@ -117,6 +120,7 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['outgoing'], level: 7 },
   { of: 'settings', path: ['hosts', '*', 'drain'], level: 5 },
   { of: 'settings', path: ['build'], level: buildLimitsLevel },
+  { of: 'settings', path: ['grants', '*', 'service'], level: ownersLevel },
   ...pluginSchemas.flatMap(({ settings: { privileges = {}, level = firstLevel } = {} }) =>
     Object.keys(privileges).map((at) => ({
       of: 'settings',

@@ -19,7 +19,7 @@ export interface StorageFields {}
  */
 export interface PluginField<Value = unknown> extends Pick<
   Field<Value>,
-  'title' | 'about' | 'form' | 'promotion' | 'privilege' | 'isFreeText'
+  'title' | 'about' | 'form' | 'promotion' | 'privilege' | 'refersTo' | 'isFreeText'
 > {
   readonly example: string;
   /** The feature level of the first release with the field; see `levels.ts`. */

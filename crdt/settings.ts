@@ -115,6 +115,13 @@ function votersOf(value: LeafValue): EnvView['voters'] {
   return (ids as readonly HostId[]).toSorted(compareText);
 }
 
+/** Stored instead of the repository that an image was pulled from, if an operator has pushed it. */
+export const pushedOrigin = ':pushed';
+
+export function isPushedImage(value: LeafValue): boolean {
+  return Array.isArray(value) && value[4] === pushedOrigin;
+}
+
 function imageOf(reference: string, value: LeafValue): ImageEntry | null {
   if (!Array.isArray(value)) return null;
   const [manifest, imageId, sizeBytes, platform, pulledFrom] = value as readonly unknown[];
@@ -122,7 +129,7 @@ function imageOf(reference: string, value: LeafValue): ImageEntry | null {
   if (typeof imageId !== 'string' || typeof sizeBytes !== 'number') return null;
   const more = {
     ...(typeof platform === 'string' && { platform }),
-    ...(typeof pulledFrom === 'string' && { pulledFrom }),
+    ...(typeof pulledFrom === 'string' && pulledFrom !== pushedOrigin && { pulledFrom }),
   };
   return { reference, manifest: manifest as Hash, imageId, sizeBytes, ...more };
 }

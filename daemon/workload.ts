@@ -16,6 +16,7 @@ import type { ContainerRuntime } from '../plugins/container-runtime.ts';
 import type { HostId } from '../crdt/ids.ts';
 import { type InstancesFact, instancesTopic } from '../crdt/facts/instances-fact.ts';
 import { keepBlobReplicas } from './member/blob-replicas.ts';
+import { serviceProject } from './member/service-project.ts';
 import { StartupWait } from './member/startup-wait.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
 import { ClusterError } from './errors.ts';
@@ -138,6 +139,7 @@ export class Workload {
       timersOf: (plugin) => member.pluginErrors.timersOf(this.#ownerOf(plugin)),
       secrets: this.find(secretSource)!,
       allowedPaths: () => linkTargets(member.node.envView()),
+      projectOf: (service) => serviceProject(member, service),
       stateDir: (plugin) => store.pluginDir(plugin),
       requestReconcile: (plugin, reason) => {
         log.debug('reconcile.requested', { plugin, reason });

@@ -148,12 +148,20 @@ export interface PluginContext extends Required<StatePlace> {
   readonly secrets?: SecretSource;
   /** Returns `linkTargets` of the environment. */
   readonly allowedPaths?: (() => readonly string[] | undefined) | undefined;
+  /** Returns the project of a service, or null if it has none. */
+  readonly projectOf?: ((service: string) => ServiceProject | null) | undefined;
   /**
    * Claims an action that only one host in the environment may ever perform, identified by a lease name and a number.
    * Resolves to true if this host is the first to claim it. Numbers must increase for each lease name. Rejects if no
    * majority of the voting hosts is reachable. Omitted if this is the only host.
    */
   readonly once?: (lease: string, number: number) => Promise<boolean>;
+}
+
+export interface ServiceProject {
+  readonly name: string;
+  /** False if the project has operators who are limited to it, unless an admin has nested its mounts. */
+  readonly mayNestMounts: boolean;
 }
 
 /** The cluster's shared content-addressed blob store (SHA-256). */

@@ -5,6 +5,7 @@ import { readSchedule } from '../schedule/schedule.ts';
 import { isText, nameOf, oneLeaf, whole } from './forms.ts';
 import { group } from './group.ts';
 import { timeZoneForm } from './run.ts';
+import { named } from '../privileges/references.ts';
 
 export const defaultSchedule = '@daily';
 export const defaultRetention: Retention = { last: 3, daily: 7, weekly: 4, monthly: 6 };
@@ -22,7 +23,13 @@ const schedule = oneLeaf<string>({
 });
 
 function kept(about: string, example: string) {
-  return { about, example, form: whole({ min: 1, max: 10_000 }), privilege: 'none' } as const;
+  return {
+    about,
+    example,
+    form: whole({ min: 1, max: 10_000 }),
+    refersTo: 'none',
+    privilege: 'none',
+  } as const;
 }
 
 const keep = group<Retention>({
@@ -41,6 +48,7 @@ export const backupForm = group<BackupSettings, BackupSettings>(
       example: 'offsite',
       form: nameOf('repository'),
       isRequired: true,
+      refersTo: named('repository'),
       // The grant of the storage's `path` names the repository.
       privilege: () => [],
     },
@@ -48,12 +56,14 @@ export const backupForm = group<BackupSettings, BackupSettings>(
       about: 'When to make a backup, in crontab syntax. Defaults to `@daily`.',
       example: "'0 3 * * *'",
       form: schedule,
+      refersTo: 'none',
       privilege: 'none',
     },
     timeZone: {
       about: 'The time zone of the schedule. Defaults to UTC.',
       example: 'Europe/Berlin',
       form: timeZoneForm,
+      refersTo: 'none',
       privilege: 'none',
     },
     keep: {
@@ -61,6 +71,7 @@ export const backupForm = group<BackupSettings, BackupSettings>(
         'Which backups to keep. A backup stays if any rule keeps it. Defaults to the last 3, 7 daily, 4 weekly and 6 monthly ones.',
       example: '{ daily: 14, monthly: 12 }',
       form: keep,
+      refersTo: 'parts',
       privilege: 'parts',
     },
   },

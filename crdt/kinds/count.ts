@@ -61,12 +61,14 @@ const parts: PartsOf<Service['count'], CountSpec> = {
       'The number of instances on each host of the role. Combined with `perRole`, it limits the instances per host.',
     example: '1',
     form: range(perHostMax),
+    refersTo: 'none',
     privilege: 'none',
   },
   perRole: {
     about: 'The total number of instances across all hosts of the role.',
     example: '3',
     form: range(perRoleMax),
+    refersTo: 'none',
     privilege: 'none',
   },
 };

@@ -16,6 +16,7 @@ const dependency: PartsOf<Omit<Dependency, 'service'>> = {
     about: 'A port that the other service must have.',
     example: 'sql',
     form: nameOf('port'),
+    refersTo: 'none',
     privilege: 'none',
   },
   onChange: {
@@ -24,6 +25,7 @@ const dependency: PartsOf<Omit<Dependency, 'service'>> = {
     example: 'none',
     form: oneOf(['restart', 'none']),
     default: 'restart',
+    refersTo: 'none',
     privilege: 'none',
   },
 };
@@ -34,6 +36,7 @@ const dependencyInFile = group<Dependency, DependencySpec>({
     example: 'db',
     form: nameOf('service'),
     isRequired: true,
+    refersTo: 'none',
     privilege: 'none',
   },
   ...dependency,

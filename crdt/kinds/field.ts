@@ -4,6 +4,7 @@
  * reference.
  */
 import type { Privilege } from '../privileges/privilege.ts';
+import type { Reference, RefersTo } from '../privileges/references.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import type { FileErrors, FileNode } from '../file/file-tree.ts';
 import type { ObjectId } from '../ids.ts';
@@ -58,6 +59,7 @@ export interface Part<Value = unknown, Spec = Value> {
   /** Set if the value may contain passwords, so that the history hides it. */
   readonly isFreeText?: true;
   readonly privilege: Privilege;
+  readonly refersTo: RefersTo;
 }
 
 export type Parts = Readonly<Record<string, Part>>;
@@ -161,6 +163,8 @@ export interface Kind<
    * DNS labels.
    */
   readName?(text: string): { readonly name: string } | { readonly fault: string };
+  /** Declares the resource that an object's name takes. Only the kinds that a project can own need it. */
+  nameRefersTo?(this: void, name: string): readonly Reference[];
   /** Reports fields in a file that contradict each other. */
   check?(spec: Partial<Spec>, file: FieldReader): void;
   /** Checks an object for contradictions after concurrent edits were merged. Call `leaves.refuse` to mark it unusable. */

@@ -9,6 +9,7 @@ import { isText, oneLeaf, textMap } from './forms.ts';
 import { group } from './group.ts';
 import { jsonOrNull } from '../json.ts';
 import { groupList } from './lists.ts';
+import { named } from '../privileges/references.ts';
 
 const variantsMax = 16;
 const conditionsMax = 16;
@@ -84,6 +85,7 @@ export const bodyParts = {
     example: "'money = {{ config.shop.currency }}'",
     form: text,
     isFreeText: true,
+    refersTo: 'none',
     privilege: 'none',
   },
   content: {
@@ -98,6 +100,7 @@ export const bodyParts = {
         blobIn(node) === undefined ? readText(node, path, errors) : undefined,
     } satisfies Form<string>,
     isFreeText: true,
+    refersTo: 'none',
     privilege: 'none',
   },
   blob: {
@@ -106,6 +109,7 @@ export const bodyParts = {
     inFile: 'content',
     about: 'Large or binary contents, referenced by hash.',
     form: blob,
+    refersTo: named('uploaded file'),
     privilege: 'none',
   },
 } as const;
@@ -149,6 +153,7 @@ const variantParts: PartsOf<FileVariant> = {
     example: '{ dc: west }',
     form: textMap(readWhen),
     isRequired: true,
+    refersTo: 'none',
     privilege: 'none',
   },
   ...bodyParts,

@@ -7,6 +7,7 @@ import { fileNameError, hostPathError } from '../files/names.ts';
 import type { Form, Kind, Named, ObjectSpec } from './field.ts';
 import { bodiesIn, bodyParts, checkBody, variantsForm } from './file-body.ts';
 import { checkedText, isText, nameOf, oneLeaf, oneOf, checkedName } from './forms.ts';
+import { named } from '../privileges/references.ts';
 
 export interface FileSpec extends ObjectSpec, Partial<Omit<ConfigFile, keyof Named>> {}
 
@@ -59,6 +60,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: "[{ when: { dc: west }, content: 'west' }]",
       form: variantsForm,
       isFreeText: true,
+      refersTo: 'parts',
       privilege: 'parts',
     },
     onChange: {
@@ -69,6 +71,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: 'reload',
       form: oneOf(['restart', 'reload', 'none']),
       default: 'restart',
+      refersTo: 'none',
       privilege: 'none',
     },
     mode: {
@@ -78,6 +81,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: '0600',
       form: mode,
       default: '0644',
+      refersTo: 'none',
       privilege: 'none',
     },
     owner: {
@@ -88,6 +92,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: "'1000:1000'",
       form: checkedText(ownerTypeName, ownerError),
       default: 'root',
+      refersTo: 'none',
       privilege: 'none',
     },
     drift: {
@@ -98,6 +103,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: 'keep',
       form: oneOf(['restore', 'keep']),
       default: 'restore',
+      refersTo: 'none',
       privilege: 'none',
     },
     path: {
@@ -108,6 +114,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: '/etc/motd.d/shop',
       form: checkedText('an absolute path', hostPathError),
       change: 'nothing',
+      refersTo: named('host path'),
       privilege: systemFileGrants,
     },
     role: {
@@ -117,6 +124,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
       example: 'web',
       form: nameOf('role'),
       change: 'nothing',
+      refersTo: named('role'),
       privilege: 'none',
     },
   },

@@ -30,6 +30,7 @@ const timing: PartsOf<Timing> = {
     example: '2s',
     form: time(timeLimits),
     default: 10_000,
+    refersTo: 'none',
     privilege: 'none',
   },
   timeoutMs: {
@@ -38,6 +39,7 @@ const timing: PartsOf<Timing> = {
     example: '1s',
     form: time(timeLimits),
     default: 3_000,
+    refersTo: 'none',
     privilege: 'none',
   },
   retries: {
@@ -45,6 +47,7 @@ const timing: PartsOf<Timing> = {
     example: '5',
     form: whole({ min: 1, max: 10_000 }),
     default: 3,
+    refersTo: 'none',
     privilege: 'none',
   },
   startPeriodMs: {
@@ -53,6 +56,7 @@ const timing: PartsOf<Timing> = {
     example: '30s',
     form: time({ minMs: 0, maxMs: 86_400_000 }),
     default: 0,
+    refersTo: 'none',
     privilege: 'none',
   },
 };
@@ -77,6 +81,7 @@ const checks: Described = {
         additionalProperties: false,
       },
     },
+    refersTo: 'none',
     privilege: 'none',
   },
   tcp: {
@@ -90,6 +95,7 @@ const checks: Described = {
         additionalProperties: false,
       },
     },
+    refersTo: 'none',
     privilege: 'none',
   },
   exec: {
@@ -102,6 +108,7 @@ const checks: Described = {
       type: 'a list of arguments',
       schema: { type: ['array', 'string'], items: { type: 'string' }, minItems: 1 },
     },
+    refersTo: 'none',
     privilege: 'none',
   },
 };

@@ -35,6 +35,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: 'wan',
     form: oneOf(['fast', 'wan', 'fenced']),
     default: 'fast',
+    refersTo: 'none',
     privilege: 'none',
   },
   onLoss: {
@@ -43,6 +44,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: 'freeze',
     form: oneOf(['stop', 'freeze', 'keep']),
     default: 'stop',
+    refersTo: 'none',
     privilege: 'none',
   },
   fence: {
@@ -51,6 +53,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: 'panic',
     form: oneOf(['none', 'panic', 'watchdog', 'command']),
     default: 'none',
+    refersTo: 'none',
     privilege: grantFor('can reboot its host', 'panic', 'watchdog'),
   },
   fenceCommand: {
@@ -59,6 +62,7 @@ const parts: PartsOf<LeaseSettings> = {
     form: commandForm,
     default: [],
     isFreeText: true,
+    refersTo: 'none',
     privilege: (words: readonly string[]) =>
       words.length === 0
         ? []
@@ -76,6 +80,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: '5s',
     form: time({ minMs: 0, maxMs: 600_000 }),
     default: 0,
+    refersTo: 'none',
     privilege: 'none',
   },
   onDaemonDown: {
@@ -84,6 +89,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: 'move',
     form: oneOf(['stay', 'move']),
     default: 'stay',
+    refersTo: 'none',
     privilege: 'none',
   },
   preemptAfterMs: {
@@ -93,6 +99,7 @@ const parts: PartsOf<LeaseSettings> = {
     example: '10m',
     form: preempt,
     default: null,
+    refersTo: 'none',
     privilege: 'none',
   },
   isFrozen: {
@@ -101,6 +108,7 @@ const parts: PartsOf<LeaseSettings> = {
     about: 'Prevents the lease from moving automatically. Set by `trellis lease freeze`.',
     form: flag,
     default: false,
+    refersTo: 'none',
     privilege: 'none',
   },
 };

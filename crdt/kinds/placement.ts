@@ -25,6 +25,7 @@ const parts: PartsOf<Placement> = {
     example: 'pack',
     form: { ...oneOf(policies), read: readPolicy },
     default: placementDefault.policy,
+    refersTo: 'none',
     privilege: 'none',
   },
   where: {
@@ -32,6 +33,7 @@ const parts: PartsOf<Placement> = {
     example: '{ dc: east }',
     form: textMap(readWhere),
     default: placementDefault.where,
+    refersTo: 'none',
     privilege: 'none',
   },
   prefer: {
@@ -40,6 +42,7 @@ const parts: PartsOf<Placement> = {
     example: '{ disk: ssd }',
     form: textMap(readWhere),
     level: 7,
+    refersTo: 'none',
     privilege: 'none',
   },
   hosts: {
@@ -57,6 +60,7 @@ const parts: PartsOf<Placement> = {
       read: readHosts,
       isGood: isTexts,
     }),
+    refersTo: 'none',
     privilege: 'none',
   },
   key: {
@@ -72,6 +76,7 @@ const parts: PartsOf<Placement> = {
       },
       isGood: isText,
     }),
+    refersTo: 'none',
     privilege: 'none',
   },
 };

@@ -13,6 +13,7 @@ import type { Form, PartsOf } from './field.ts';
 import { whole, isText, nameOf, oneLeaf, oneOf } from './forms.ts';
 import { findParts, fitsParts, group, printParts, storeParts } from './group.ts';
 import { mirrorPortGrants } from '../privileges/containers.ts';
+import { named } from '../privileges/references.ts';
 
 export type PortSpec = Pick<ServicePort, 'name' | 'container'> & Partial<ServicePort>;
 
@@ -57,6 +58,7 @@ const parts: PartsOf<WrittenPort> = {
       'The name that other services use for the port, as in `{{services.site.ports.http}}`. Defaults to `p` and the port number, such as p80.',
     example: 'http',
     form: nameOf('port'),
+    refersTo: 'none',
     privilege: 'none',
   },
   container: {
@@ -64,6 +66,7 @@ const parts: PartsOf<WrittenPort> = {
     example: '80',
     form: portNumber,
     isRequired: true,
+    refersTo: 'none',
     privilege: 'none',
   },
   host: {
@@ -71,6 +74,7 @@ const parts: PartsOf<WrittenPort> = {
       "The port number to publish on the host. `auto` takes a free one from the environment's `ports.range`, and defaults to `expose: public` and `reach: cluster`. If omitted, the port is only reachable through the service's name.",
     example: '8080',
     form: hostPort,
+    refersTo: named('port'),
     privilege: mirrorPortGrants,
   },
   protocol: {
@@ -78,6 +82,7 @@ const parts: PartsOf<WrittenPort> = {
     example: 'udp',
     form: oneOf(['tcp', 'udp']),
     default: 'tcp',
+    refersTo: 'none',
     privilege: 'none',
   },
   expose: {
@@ -86,6 +91,7 @@ const parts: PartsOf<WrittenPort> = {
     example: 'public',
     form: oneOf(['members', 'public']),
     default: 'members',
+    refersTo: 'none',
     privilege: 'none',
   },
   reach: {
@@ -93,6 +99,7 @@ const parts: PartsOf<WrittenPort> = {
       'Which hosts publish the `host` port. `host`: the host that runs the service; `cluster`: every host, forwarding to the service; `loopback`: the host that runs the service, on 127.0.0.1 only. An IP address such as `192.168.1.5`: the host that has this address, on that address only.',
     example: 'cluster',
     form: reachForm,
+    refersTo: 'none',
     privilege: 'none',
   },
 };

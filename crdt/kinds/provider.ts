@@ -7,6 +7,7 @@ import { group } from './group.ts';
 import { cooldownPart } from './scale.ts';
 import { jsonOrNull } from '../json.ts';
 import { toPlain } from '../compose/nodes.ts';
+import { named } from '../privileges/references.ts';
 
 export const machinesMax = 100;
 
@@ -24,6 +25,7 @@ export const providerForm = group<Provider, Provider>({
     example: 'hetzner',
     form: nameOf('provider'),
     isRequired: true,
+    refersTo: 'none',
     // This covers the other fields too.
     privilege: (name: string, { size, region, max, secret, options }: Provider) => [
       {
@@ -38,12 +40,14 @@ export const providerForm = group<Provider, Provider>({
     example: 'cx23',
     form: identifier,
     isRequired: true,
+    refersTo: 'none',
     privilege: 'none',
   },
   region: {
     about: 'Where machines are created.',
     example: 'fsn1',
     form: identifier,
+    refersTo: 'none',
     privilege: 'none',
   },
   max: {
@@ -51,12 +55,14 @@ export const providerForm = group<Provider, Provider>({
     example: '4',
     form: whole({ min: 0, max: machinesMax }),
     isRequired: true,
+    refersTo: 'none',
     privilege: 'none',
   },
   secret: {
     about: 'The secret with the API token.',
     example: 'hetzner-token',
     form: checkedText('name of a secret', secretNameError),
+    refersTo: named('secret'),
     privilege: 'none',
   },
   options: {
@@ -75,6 +81,7 @@ export const providerForm = group<Provider, Provider>({
       print: (text): unknown => JSON.parse(text),
     }),
     isFreeText: true,
+    refersTo: 'none',
     privilege: 'none',
   },
   cooldownMs: cooldownPart('How long a machine must be unneeded before it is released.'),

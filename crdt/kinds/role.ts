@@ -7,6 +7,7 @@ import { listForm } from './lists.ts';
 import { providerForm } from './provider.ts';
 import { labelPattern } from '../file/field-reader.ts';
 import type { RoleFields } from '../plugin-schema.ts';
+import { named } from '../privileges/references.ts';
 
 export interface RoleSpec
   extends ObjectSpec, Partial<Omit<Role, keyof Named | 'isStrict' | 'isIdentical'>> {
@@ -69,6 +70,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: whole({ min: 0, max: minHostsMax }),
       default: 0,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     isDedicated: {
@@ -79,6 +81,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       example: 'true',
       form: flag,
       default: false,
+      refersTo: 'none',
       privilege: 'none',
     },
     isStrict: {
@@ -90,6 +93,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: mark,
       level: 7,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     isIdentical: {
@@ -102,6 +106,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: mark,
       level: 7,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     service: {
@@ -113,6 +118,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: nameOf('service'),
       level: 7,
       change: 'nothing',
+      refersTo: named('service'),
       privilege: 'none',
     },
     address: {
@@ -125,6 +131,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: checkedText('an IP address', addressFault),
       level: 7,
       change: 'nothing',
+      refersTo: 'none',
       privilege: (item: string) => [
         { what: 'adds an IP address to its hosts', item, isRemovalHarmless: true },
       ],
@@ -138,6 +145,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: checkedText('an absolute path', addressHookFault),
       level: 7,
       change: 'nothing',
+      refersTo: 'none',
       privilege: (item: string, { name }: RoleSpec) => [
         { what: 'runs a program as root', item, role: name, isRemovalHarmless: true },
       ],
@@ -149,6 +157,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       example: '[postgres, redis]',
       form: roleNames,
       level: 7,
+      refersTo: named('role'),
       // An included role may be one that only admins can assign.
       privilege: (roles: readonly string[], { name }: RoleSpec) =>
         roles.map((item) => ({ what: 'gives its hosts more roles', item, role: name })),
@@ -162,6 +171,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: roleNames,
       level: 7,
       change: 'nothing',
+      refersTo: named('role'),
       privilege: 'none',
     },
     requires: {
@@ -173,6 +183,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: roleNames,
       level: 7,
       change: 'nothing',
+      refersTo: named('role'),
       privilege: 'none',
     },
     signers: {
@@ -185,6 +196,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: signersForm,
       level: 7,
       change: 'nothing',
+      refersTo: 'none',
       privilege: (lines: readonly string[]) =>
         lines.map((detail) => ({
           what: 'accepts signed packages',
@@ -202,6 +214,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       form: providerForm,
       level: 7,
       change: 'nothing',
+      refersTo: 'parts',
       privilege: 'parts',
     },
   },

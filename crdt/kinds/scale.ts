@@ -14,6 +14,7 @@ export function cooldownPart(about: string): Part<number> {
     about: `${about} Defaults to 10m.`,
     example: '30m',
     form,
+    refersTo: 'none',
     privilege: 'none',
   };
 }
@@ -36,6 +37,7 @@ export const scaleForm = group<Scale>({
       isGood: isTarget,
       print: (value) => `${value}%`,
     }),
+    refersTo: 'none',
     privilege: 'none',
   },
   requests: {
@@ -43,6 +45,7 @@ export const scaleForm = group<Scale>({
       "The target number of requests per second for each instance, counted at the service's sites.",
     example: '200',
     form: whole({ min: 1, max: 1_000_000 }),
+    refersTo: 'none',
     privilege: 'none',
   },
   cooldownMs: cooldownPart('How long the load must stay low before instances are removed.'),

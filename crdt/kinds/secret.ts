@@ -10,6 +10,7 @@ import { checkedText, mark, oneOf, whole, checkedName } from './forms.ts';
 import { group, type Group } from './group.ts';
 import { valueKind } from './value.ts';
 import { groupList } from './lists.ts';
+import { named, references } from '../privileges/references.ts';
 
 type Flag = 'isPerHost' | 'isVolatile' | 'isConfig';
 
@@ -25,6 +26,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
   about:
     'Passwords and keys. A file only declares them, and `trellis secret put` stores their values. Templates use them as `{{secret.NAME}}`.',
   countMax: 5_000,
+  nameRefersTo: named('secret name'),
   level: secretsLevel,
   readName: checkedName(secretNameError),
   otherNames: { length: 'generate', about: 'description' },
@@ -37,6 +39,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
       example: '32',
       form: whole({ min: 8, max: 1_024 }),
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     isPerHost: {
@@ -46,6 +49,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
       about: 'Generates a different value for each host.',
       example: 'false',
       form: mark,
+      refersTo: 'none',
       privilege: 'none',
     },
     isVolatile: {
@@ -56,6 +60,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
         'Hosts keep the value only in memory, and must fetch it from the vault after a reboot. It can only be used in files that are mounted into containers.',
       example: 'true',
       form: mark,
+      refersTo: 'none',
       privilege: 'none',
     },
     isConfig: {
@@ -66,6 +71,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
         'Templates may also use the secret as `{{config.NAME}}`. A value under `config` with `secret: true` is stored this way.',
       example: 'false',
       form: mark,
+      refersTo: 'none',
       privilege: 'none',
     },
     description: {
@@ -79,6 +85,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
       inFile: null,
       about: 'Identifies the current value. Set by `trellis secret put`.',
       form: version,
+      refersTo: 'none',
       privilege: 'none',
     },
     previous: {
@@ -88,6 +95,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
       about: 'Identifies the value that `trellis secret rollback` restores.',
       form: version,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
   },
@@ -105,6 +113,7 @@ const mount = group<SecretMount, SecretMount>(
       example: 'db-password',
       form: checkedText('name of a secret', secretNameError),
       isRequired: true,
+      refersTo: 'none',
       privilege: 'none',
     },
     file: {
@@ -113,6 +122,7 @@ const mount = group<SecretMount, SecretMount>(
       form: checkedText('a file name or an absolute path', (file) =>
         mountError(mountPathOf({ secret: '', file }).replace(/\/$/, '//')),
       ),
+      refersTo: 'none',
       privilege: 'none',
     },
     owner: {
@@ -121,18 +131,21 @@ const mount = group<SecretMount, SecretMount>(
       form: checkedText('UID or UID:GID', (text) =>
         /^(\d{1,9}|root)(:(\d{1,9}|root))?$/.test(text) ? null : 'must be a numeric UID or UID:GID',
       ),
+      refersTo: 'none',
       privilege: 'none',
     },
     mode: {
       about: "The file's permissions. Defaults to 0444.",
       example: "'0400'",
       form: fileKind.fields.mode.form,
+      refersTo: 'none',
       privilege: 'none',
     },
     onChange: {
       about: 'How a new value reaches the instances, as for `files`. Defaults to `restart`.',
       example: 'reload',
       form: oneOf(['restart', 'reload', 'none']),
+      refersTo: 'none',
       privilege: 'none',
     },
   },
@@ -182,5 +195,6 @@ export const secretsField: Field<readonly SecretMount[]> = {
   form: { ...mountsForm, type: `a list of at most ${mountsMax} names or maps` },
   level: secretsLevel,
   change: 'restart',
+  refersTo: (text) => references('secret', parseMount(text).secret),
   privilege: 'parts',
 };

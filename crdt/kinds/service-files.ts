@@ -23,6 +23,7 @@ const mount = group<FileMount, FileMount>(
       example: 'shop.ini',
       form: checkedText('name of a file', fileNameError),
       isRequired: true,
+      refersTo: 'none',
       privilege: 'none',
     },
     mount: {
@@ -31,6 +32,7 @@ const mount = group<FileMount, FileMount>(
       example: '/etc/shop.ini',
       form: checkedText('an absolute path', mountError),
       isRequired: true,
+      refersTo: 'none',
       privilege: 'none',
     },
   },
@@ -49,7 +51,7 @@ function clashIn(mounts: readonly FileMount[]): string | null {
   return null;
 }
 
-function mountOf(text: string): FileMount {
+export function mountOf(text: string): FileMount {
   const [file = '', ...rest] = text.split(':');
   return { file, mount: rest.join(':') };
 }

@@ -1,7 +1,6 @@
 /** Declares services: containers that run on the hosts of a role. */
-import { stopGraceMsMax, formatSize, parseCpu, parseSize } from '../durations.ts';
+import { stopGraceMsMax } from '../durations.ts';
 import { settingNames } from '../containers/container-settings.ts';
-import { cpuMin, memoryBytesMin } from '../resource-minimums.ts';
 import {
   checkTemplate,
   choice,
@@ -16,7 +15,7 @@ import { hostServiceErrors, imageForm, imageGrants } from './image.ts';
 import type { Service } from '../objects.ts';
 import { longPairs } from '../file/short-forms.ts';
 import { countForm, type CountSpec } from './count.ts';
-import type { Form, Kind, Named, PartsOf, ObjectSpec } from './field.ts';
+import type { Form, Kind, Named, ObjectSpec } from './field.ts';
 import { argvForm, flag, mark, nameOf, oneLeaf, oneOf, textMap, time, whole } from './forms.ts';
 import { group } from './group.ts';
 import { healthForm, type HealthSpec } from './health.ts';
@@ -24,9 +23,10 @@ import { leaseForm, type LeaseSpec } from './lease.ts';
 import { networksForm } from './lists.ts';
 import { placementDefault, placementForm, type PlacementSpec } from './placement.ts';
 import { portsForm, publishForm, type PortSpec } from './ports.ts';
+import { resources, size } from './resources.ts';
 import { settingFields } from './settings.ts';
 import { runForm, timeZoneForm } from './run.ts';
-import { givenForm, mountsForm, plannedForm, reloadForm } from './service-files.ts';
+import { givenForm, mountOf, mountsForm, plannedForm, reloadForm } from './service-files.ts';
 import { updateForm } from './update.ts';
 import { secretsField } from './secret.ts';
 import { isHostAddress } from '../addresses/host-address.ts';
@@ -34,6 +34,13 @@ import { dependsOn, type DependencySpec } from './depends-on.ts';
 import { scaleForm } from './scale.ts';
 import type { ServiceFields } from '../plugin-schema.ts';
 import { formatWindows, isWindowText, parseWindows } from '../window-text.ts';
+import {
+  imageReferences,
+  keyedBy,
+  named,
+  references,
+  templateReferences,
+} from '../privileges/references.ts';
 
 /** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
@@ -58,64 +65,6 @@ interface PartialFields {
  */
 const secondsMax = 2 ** 39;
 const variablesMax = 512;
-const coresTypeName = "a number of cores such as 0.5 or '500m', at least 0.01";
-
-const amount = (value: unknown): boolean => Number.isFinite(value) && (value as number) >= 0;
-
-const size = oneLeaf<number>({
-  type: 'a size such as 128Mi or 1Gi, at least 6Mi',
-  schema: { type: ['string', 'integer'] },
-  read: (node, path, errors) => {
-    const bytes = parseSize(valueOf(node));
-    if (bytes !== null && bytes >= memoryBytesMin) return bytes;
-    return reportInvalid(
-      node,
-      path,
-      errors,
-      "must be a size such as '128Mi' or '1Gi', at least 6Mi",
-    );
-  },
-  isGood: amount,
-  print: formatSize,
-});
-
-const resources: PartsOf<Service['resources']> = {
-  cpu: {
-    about:
-      'The number of CPU cores that the container may use. The same amount is reserved for it.',
-    example: '0.5',
-    form: oneLeaf<number>({
-      type: coresTypeName,
-      schema: { type: ['number', 'string'] },
-      read: (node, path, errors) => {
-        const cores = parseCpu(valueOf(node));
-        if (cores !== null && cores >= cpuMin && cores <= 1_024) return cores;
-        return reportInvalid(node, path, errors, `must be ${coresTypeName}`);
-      },
-      isGood: amount,
-      // Older releases accepted CPU limits below Docker's minimum. Export the minimum instead, since that is what such
-      // containers get.
-      print: (cores) => Math.max(cpuMin, cores),
-    }),
-    privilege: 'none',
-  },
-  memoryBytes: {
-    inFile: 'memory',
-    about:
-      'The memory that the container may use. The same amount is reserved for it. A process that exceeds the limit is killed.',
-    example: '128Mi',
-    form: size,
-    privilege: 'none',
-  },
-  diskBytes: {
-    inFile: 'disk',
-    about: "The disk space to reserve on the container engine's file system. It is not enforced.",
-    example: '2Gi',
-    form: size,
-    level: 7,
-    privilege: 'none',
-  },
-};
 
 /** The `relocatable` field. It also accepts booleans, because YAML 1.1 tools and JSON write `yes` as true. */
 const relocatable: Form<NonNullable<Service['relocatable']>> = {
@@ -171,6 +120,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
   isRemovalHarmless: true,
   about: 'Containers that run on the hosts of a role.',
   countMax: 10_000,
+  nameRefersTo: named('service name'),
   otherNames: {
     args: 'command',
     cmd: 'command',
@@ -208,6 +158,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       example: 'web',
       form: nameOf('role'),
       isRequired: true,
+      refersTo: named('role'),
       privilege: 'none',
     },
     image: {
@@ -219,6 +170,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: imageForm,
       isRequired: true,
       change: 'restart',
+      refersTo: imageReferences,
       privilege: imageGrants,
     },
     command: {
@@ -231,6 +183,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       default: [],
       change: 'restart',
       isFreeText: true,
+      refersTo: templateReferences,
       privilege: 'none',
     },
     count: {
@@ -240,6 +193,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       example: '{ perHost: 1 }',
       form: countForm,
       default: { perRole: { min: 1, max: 1 } },
+      refersTo: 'parts',
       privilege: 'parts',
     },
     scale: {
@@ -251,6 +205,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: scaleForm,
       level: 7,
       change: 'nothing',
+      refersTo: 'parts',
       privilege: 'parts',
     },
     ports: {
@@ -261,6 +216,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: portsForm,
       default: [],
       change: 'restart',
+      refersTo: 'parts',
       privilege: 'parts',
     },
     publish: {
@@ -271,6 +227,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: publishForm,
       level: 2,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     env: {
@@ -283,6 +240,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       default: {},
       change: 'restart',
       isFreeText: true,
+      refersTo: templateReferences,
       privilege: 'none',
     },
     resources: {
@@ -297,6 +255,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       }),
       default: {},
       change: 'restart',
+      refersTo: 'parts',
       privilege: 'parts',
     },
     health: {
@@ -307,6 +266,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       example: '{ http: /healthz, interval: 2s }',
       form: healthForm,
       change: 'restart',
+      refersTo: templateReferences,
       privilege: 'parts',
     },
     dependsOn: {
@@ -316,6 +276,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       example: '[db]',
       form: dependsOn,
       default: [],
+      refersTo: keyedBy('dependency'),
       privilege: 'parts',
     },
     relocatable: {
@@ -325,6 +286,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
         'When the service may move to another host. By default it moves when its host fails or is drained, and with `trellis plan spread` or `trellis plan make-room`. `careful`: the same, but a ready instance waits for its maintenance window. `yes`: it also moves automatically, to free capacity or balance load. `no`: it never moves automatically, even if its host fails.',
       example: 'no',
       form: relocatable,
+      refersTo: 'none',
       privilege: 'none',
     },
     placement: {
@@ -334,6 +296,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       example: '{ where: { dc: east } }',
       form: placementForm,
       default: placementDefault,
+      refersTo: 'parts',
       privilege: 'parts',
     },
     isExclusive: {
@@ -350,6 +313,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
         print: (value, of) => ((of as Partial<Service>).run === undefined ? value : undefined),
       },
       change: 'restart',
+      refersTo: 'none',
       privilege: 'none',
     },
     follows: {
@@ -360,6 +324,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       example: 'data',
       form: nameOf('storage'),
       change: 'restart',
+      refersTo: named('storage'),
       privilege: 'none',
     },
     lease: {
@@ -369,6 +334,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
         "The service's lease settings. Requires `exclusive: true`, or `follows` with exclusive storage.",
       example: '{ profile: wan }',
       form: leaseForm,
+      refersTo: 'parts',
       privilege: 'parts',
     },
     ...settingFields,
@@ -380,6 +346,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: updateForm,
       level: 5,
       change: 'nothing',
+      refersTo: 'parts',
       privilege: 'parts',
     },
     window: {
@@ -391,6 +358,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: windowForm,
       level: 5,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     run: {
@@ -401,6 +369,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       example: "'0 3 * * *'",
       form: runForm,
       level: 5,
+      refersTo: 'none',
       privilege: 'none',
     },
     timeZone: {
@@ -411,6 +380,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: timeZoneForm,
       level: 5,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     runSince: {
@@ -422,6 +392,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: whole({ min: 0, max: secondsMax }),
       level: 5,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     runAsked: {
@@ -432,6 +403,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: whole({ min: 0, max: secondsMax }),
       level: 5,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     allow: {
@@ -443,6 +415,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: networksForm,
       level: 6,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     files: {
@@ -453,6 +426,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: mountsForm,
       level: filesLevel,
       change: 'restart',
+      refersTo: (text) => references('file', mountOf(text).file),
       privilege: 'parts',
     },
     secrets: secretsField,
@@ -466,6 +440,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       level: filesLevel,
       change: 'nothing',
       isFreeText: true,
+      refersTo: 'none',
       privilege: 'none',
     },
     given: {
@@ -476,6 +451,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: givenForm,
       level: filesLevel,
       change: 'restart',
+      refersTo: 'none',
       privilege: 'none',
     },
     dependencyRevisions: {
@@ -486,6 +462,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: plannedForm('revisions', (value) => typeof value === 'string'),
       level: 8,
       change: 'restart',
+      refersTo: 'none',
       privilege: 'none',
     },
     onIsolation: {
@@ -497,6 +474,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: oneOf(['keep', 'stop']),
       default: 'keep',
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     stopGraceMs: {
@@ -508,6 +486,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: time({ minMs: 0, maxMs: stopGraceMsMax }),
       default: 10_000,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     healthStartIntervalMs: {
@@ -520,6 +499,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: time({ minMs: 1, maxMs: 86_400_000 }),
       change: 'nothing',
       level: 8,
+      refersTo: 'none',
       privilege: 'none',
     },
     memoryReservationBytes: {
@@ -532,6 +512,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: size,
       change: 'nothing',
       level: 9,
+      refersTo: 'none',
       privilege: 'none',
     },
     isEnabled: {
@@ -541,6 +522,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       about: 'Set by `trellis service stop` and `start`. A stopped service keeps its placements.',
       form: flag,
       default: true,
+      refersTo: 'none',
       privilege: 'none',
     },
     restarts: {
@@ -551,6 +533,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       form: whole({ min: 0, max: Number.MAX_SAFE_INTEGER }),
       default: 0,
       change: 'restart',
+      refersTo: 'none',
       privilege: 'none',
     },
   },

@@ -86,10 +86,20 @@ function find(leaves: Reading, at: string, as: Setting['as']): unknown {
 
 export const settingFields = Object.fromEntries(
   settingNames.map((name): [string, Field] => {
-    const { title, about, example, level, change, isFreeText, privilege, promotion }: Setting =
-      containerSettings[name];
+    const {
+      title,
+      about,
+      example,
+      level,
+      change,
+      isFreeText,
+      privilege,
+      refersTo,
+      promotion,
+    }: Setting = containerSettings[name];
     const more = {
       privilege,
+      refersTo,
       promotion: promotion ?? ('travels' as const),
       ...(isFreeText && { isFreeText }),
     };

@@ -4,6 +4,7 @@ import type { UpdateSettings } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
 import { argvForm, commandForm, oneLeaf, oneOf, time } from './forms.ts';
 import { group } from './group.ts';
+import { templateReferences } from '../privileges/references.ts';
 
 const unavailableMax = 10_000;
 const maxUnavailableType = `a whole number from 1 to ${unavailableMax}, or a percentage such as 25%`;
@@ -37,6 +38,7 @@ const parts: PartsOf<UpdateSettings> = {
       },
       isGood: isUnavailable,
     }),
+    refersTo: 'none',
     privilege: 'none',
   },
   order: {
@@ -44,6 +46,7 @@ const parts: PartsOf<UpdateSettings> = {
       'The order of replacement. `start-first`: the old instance stops after the new one is ready; `stop-first`: the old instance stops first. Defaults to `start-first` if both instances can run at the same time.',
     example: 'stop-first',
     form: oneOf(['start-first', 'stop-first']),
+    refersTo: 'none',
     privilege: 'none',
   },
   watchMs: {
@@ -52,6 +55,7 @@ const parts: PartsOf<UpdateSettings> = {
       'How long the first new instance must stay ready before it gets traffic and the rollout continues. Defaults to 5s.',
     example: '30s',
     form: time({ minMs: 0, maxMs: 3_600_000 }),
+    refersTo: 'none',
     privilege: 'none',
   },
   healthTimeoutMs: {
@@ -60,6 +64,7 @@ const parts: PartsOf<UpdateSettings> = {
       'How long a new instance may take to become ready. Defaults to the time that its health check allows, but at least 2m, and to 30m without a health check.',
     example: '10m',
     form: time({ minMs: 1_000, maxMs: 86_400_000 }),
+    refersTo: 'none',
     privilege: 'none',
   },
   drainMs: {
@@ -68,6 +73,7 @@ const parts: PartsOf<UpdateSettings> = {
       'How long an old instance may keep serving its open connections before it is stopped. Defaults to 30s.',
     example: '5m',
     form: time({ minMs: 0, maxMs: 3_600_000 }),
+    refersTo: 'none',
     privilege: 'none',
   },
   onFailure: {
@@ -75,6 +81,7 @@ const parts: PartsOf<UpdateSettings> = {
       'What happens if a new instance does not become ready. `rollback`: all instances return to the previous version; `halt`: no further instances are replaced. Defaults to `rollback`.',
     example: 'halt',
     form: oneOf(['rollback', 'halt']),
+    refersTo: 'none',
     privilege: 'none',
   },
   before: {
@@ -83,6 +90,7 @@ const parts: PartsOf<UpdateSettings> = {
     example: '[./manage, migrate]',
     form: argvForm,
     isFreeText: true,
+    refersTo: templateReferences,
     privilege: 'none',
   },
   verify: {
@@ -92,6 +100,7 @@ const parts: PartsOf<UpdateSettings> = {
     form: commandForm,
     level: 7,
     isFreeText: true,
+    refersTo: templateReferences,
     privilege: 'none',
   },
 };

@@ -48,6 +48,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       example: 'EUR',
       form: text,
       isFreeText: true,
+      refersTo: 'none',
       privilege: 'none',
     },
     isRequired: {
@@ -59,6 +60,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       example: 'false',
       form: flag,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     isPerEnvironment: {
@@ -70,6 +72,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       form: mark,
       level: 7,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     description: {
@@ -79,6 +82,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       example: 'sender address for order emails',
       form: text,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     isSecret: {
@@ -90,6 +94,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       example: 'false',
       form: mark,
       change: 'nothing',
+      refersTo: 'none',
       privilege: 'none',
     },
     own: {
@@ -99,6 +104,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
       about: 'The value for this environment. Set by `trellis config set`.',
       form: text,
       isFreeText: true,
+      refersTo: 'none',
       privilege: 'none',
     },
   },

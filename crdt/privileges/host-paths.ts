@@ -100,12 +100,14 @@ export function isPublicPath(path: string): boolean {
 /**
  * Whether a path leads, through a symbolic link that a container could have created, to a location that only admins may
  * use. Links above the topmost container-writable directory were made by the administrator and are trusted. `resolve`
- * follows all links in a path. Without `allowed`, every data directory is a permitted target.
+ * follows all links in a path. Without `allowed`, every data directory is a permitted target. With it, no link may leave
+ * a project's directory, or enter that of another project than `project`.
  */
 export async function escapesThroughLink(
   given: string,
   resolve: (path: string) => Promise<string>,
   allowed?: readonly string[],
+  project?: string,
 ): Promise<boolean> {
   const parts = normalizePath(given).split('/');
   const prefixes = parts.map((_, at) => parts.slice(0, at + 1).join('/'));
@@ -114,6 +116,11 @@ export async function escapesThroughLink(
     open ?? prefixes.find((one) => !needsAdmin(one)) ?? prefixes.find((one) => !isSystemPath(one));
   if (top === undefined) return false;
   const real = await resolve(given);
-  const isClosed = open === undefined ? isProtected(real) : !isAllowedPath(real, allowed);
-  return isClosed && !isAtOrBelow(real, await resolve(top));
+  const isIn = async (directory: string): Promise<boolean> =>
+    isAtOrBelow(real, await resolve(directory));
+  if (await isIn(top)) return false;
+  if (allowed !== undefined && isAtOrBelow(top, projectsDir)) return true;
+  if (allowed !== undefined && (await isIn(projectsDir)))
+    return project === undefined || !(await isIn(`${projectsDir}/${project}`));
+  return open === undefined ? isProtected(real) : !isAllowedPath(real, allowed);
 }

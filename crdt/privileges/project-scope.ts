@@ -1,67 +1,78 @@
 /** Decides what belongs to a set of projects, and whether an edit stays within them. Every host checks this. */
+import { apiService } from '../addresses/api-site.ts';
+import { projectsDir } from '../compose/project-name.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
-import { type LeafPut, type LeafValue, withPuts, type LeafMap } from '../document/leaves.ts';
+import { type LeafPut, withPuts, type LeafMap } from '../document/leaves.ts';
 import { segmentsOf } from '../document/leaves.ts';
+import { isAtOrBelow } from '../files/names.ts';
 import type { ObjectId } from '../ids.ts';
 import { commandSource } from '../kinds/object.ts';
-import { draftOf } from './edits.ts';
+import { domainOf, identityOf, Owners, type Identity, type Ownership } from './owners.ts';
 import {
-  claimsOf,
   grantKinds,
   grantPointer,
   isSecretOf,
+  referencesIn,
   repositoryOf,
-  type Claim,
+  type GrantKind,
 } from './project-claims.ts';
+import type { Reference } from './references.ts';
 
-type Identity = Readonly<Record<'kind' | 'name' | 'source' | 'service' | 'image', string>>;
-
-function identityOf(read: (pointer: string) => LeafValue | undefined): Identity {
-  const keys = ['kind', 'name', 'source', 'service', 'image'];
-  return Object.fromEntries(keys.map((key) => [key, String(read(`/${key}`) ?? '')])) as Identity;
+interface ScopeOptions {
+  /**
+   * A host always checks the owners of resources for its own edits. Below `ownersLevel`, it does not for the edits that
+   * it receives, because it must accept what the previous release accepts.
+   */
+  readonly checksOwners?: boolean;
+  /** Lets the scopes of many projects share one reading of the document. */
+  readonly owners?: Owners;
 }
 
 export class ProjectScope {
   readonly projects: readonly string[];
   readonly #document: LeafSource;
-  /** The objects that are not deleted, by kind and name. Concurrent edits can create several. */
-  readonly #named: ReadonlyMap<string, readonly Identity[]>;
-  readonly #othersServices: readonly Identity[];
-  /** Every project that has ever existed, longest name first. The images of a removed one remain. */
-  readonly #allProjects: readonly string[];
+  readonly #owners: Owners;
+  readonly #checksOwners: boolean;
 
-  constructor(projects: readonly string[], document: LeafSource) {
+  constructor(
+    projects: readonly string[],
+    document: LeafSource,
+    { checksOwners = true, owners = new Owners(document, projects) }: ScopeOptions = {},
+  ) {
     [this.projects, this.#document] = [projects, document];
-    const all = [...document.objectIds()].map((id) => ({
-      ...identityOf((pointer) => document.leaf(id, pointer)),
-      isDeleted: document.leaf(id, '/deleted') === true,
-    }));
-    const live = all.filter(({ isDeleted }) => !isDeleted);
-    this.#named = Map.groupBy(live, ({ kind, name }) => `${kind} ${name}`);
-    this.#othersServices = live.filter((one) => one.kind === 'service' && !this.#projectOf(one));
-    const sources = new Set([...projects, ...all.map(({ source }) => source)]);
-    this.#allProjects = [...sources].toSorted((a, b) => b.length - a.length);
+    [this.#owners, this.#checksOwners] = [owners, checksOwners];
   }
 
   /** Whether an object belongs to the projects or, if it does not exist, has a name that they may use. */
   owns(kind: string, name: string): boolean {
-    const known = this.#named.get(`${kind} ${name}`);
-    if (known !== undefined) return known.every((one) => this.#projectOf(one) !== undefined);
-    if (kind === 'service') return this.projects.includes(this.#prefixOf(name) ?? '');
+    const known = this.#owners.named(kind, name);
+    if (known.length > 0) return known.every((one) => this.#projectOf(one) !== undefined);
+    if (kind === 'service') return this.projects.includes(this.#owners.prefixOf(name) ?? '');
     if (kind === 'secret') return this.projects.some((project) => isSecretOf(project, name));
-    return kind === 'site' || (kind === 'storage' && this.projects.includes(name));
+    if (kind !== 'storage') return kind === 'site';
+    // The files and backups of a removed storage remain.
+    const earlier = this.#owners.of('storage').filter((one) => one.name === name);
+    return this.projects.includes(name) && this.#isOursOrFree(earlier);
   }
 
   /** Whether the projects may supply the contents of an image. */
   ownsImage(image: string): boolean {
     const name = repositoryOf(image);
     return this.projects.some(
-      (project) => this.#prefixOf(name) === project || this.#isGranted(project, ['image', name]),
+      (project) =>
+        this.#owners.prefixOf(name) === project || this.#isGranted(project, 'image', name),
     );
   }
 
   othersImages(): readonly string[] {
-    return this.#othersServices.map(({ image }) => image);
+    return this.#owners.objects.flatMap((one) =>
+      one.kind === 'service' && !one.isDeleted && !this.#projectOf(one) ? one.image : [],
+    );
+  }
+
+  /** Returns the hashes of the files that the projects' services mount, or mounted when they were removed. */
+  uploadedFiles(): readonly string[] {
+    return this.#owners.of('uploaded file').flatMap((one) => (this.#isOurs(one) ? one.name : []));
   }
 
   /** Describes each thing outside the projects that an edit touches or starts to use, as 'use port 80'. */
@@ -75,6 +86,17 @@ export class ProjectScope {
       });
     });
     return [...new Set(found)];
+  }
+
+  /** Lists what the projects' objects use although their operators could not add it. */
+  keptReferences(): readonly (Identity & { project: string; reference: Reference })[] {
+    return this.#owners.objects.flatMap((one) => {
+      const project = one.isDeleted ? undefined : this.#projectOf(one);
+      if (project === undefined) return [];
+      return referencesIn(this.#document.leaves(one.id))
+        .filter((reference) => !this.mayUse(project, reference))
+        .map((reference) => ({ ...one, project, reference }));
+    });
   }
 
   /** Whether a past edit is about these projects, and about no other object. */
@@ -93,30 +115,108 @@ export class ProjectScope {
     });
   }
 
-  #usesImage(image: string): boolean {
-    return [...this.#named.values()]
-      .flat()
-      .some((one) => one.image === image && this.#projectOf(one) !== undefined);
+  mayUse(project: string, [kind, name]: Reference): boolean {
+    switch (kind) {
+      case 'repository':
+      case 'role':
+        return true;
+      case 'certificate':
+      case 'configuration value':
+      case 'file':
+      case 'host path':
+      case 'image ID':
+      case 'storage driver':
+        return false;
+      case 'service':
+        return this.owns('service', name);
+      case 'service name':
+        return this.#owners.prefixOf(name) === project;
+      case 'job':
+        return !this.#checksOwners || this.owns('service', name);
+      case 'dependency':
+        return this.mayUse(project, ['job', name]) || this.#isGranted(project, 'service', name);
+      case 'secret name':
+        return isSecretOf(project, name);
+      case 'secret':
+        return isSecretOf(project, name) || this.#isGranted(project, kind, name);
+      case 'network':
+        return name.startsWith(`${project}.`) || this.#isGranted(project, kind, name);
+      case 'port':
+        return this.#isGranted(project, kind, name);
+      case 'storage':
+        return name === project && (!this.#checksOwners || this.owns(kind, name));
+      case 'storage path':
+        return name === `${projectsDir}/${project}` && this.#mayUseDirectory(name);
+      case 'uploaded file':
+        return this.#isOursOrFree(this.#owners.of(kind).filter((one) => one.name === name));
+      case 'domain':
+        return this.#mayUseDomain(project, name);
+      case 'image':
+        return this.#mayRunImage(project, name);
+    }
   }
 
-  #prefixOf(name: string): string | undefined {
-    if (name.includes('/')) return undefined;
-    return this.#allProjects.find((project) => name.startsWith(`${project}-`));
+  #isOurs({ owner }: Ownership): boolean {
+    return owner !== null && this.projects.includes(owner);
+  }
+
+  #isOursOrFree(records: readonly Ownership[]): boolean {
+    return !this.#checksOwners || records.length === 0 || records.some((one) => this.#isOurs(one));
+  }
+
+  #mayUseDirectory(path: string): boolean {
+    const records = this.#owners.of('storage path');
+    return this.#isOursOrFree(records.filter(({ name }) => isAtOrBelow(name, path)));
+  }
+
+  /** A site on a domain shares cookies and scripts with the domain's other sites, whatever its path. */
+  #mayUseDomain(project: string, site: string): boolean {
+    const domain = domainOf(site);
+    const wildcard = domain.replace(/^[^.]+/, '*');
+    const isGranted = (name: string): boolean => this.#isGranted(project, 'domain', name);
+    if (!this.#checksOwners) return [site, domain, wildcard].some(isGranted);
+    const receivesLogins = this.#owners.objects.some(
+      (one) =>
+        one.kind === 'site' &&
+        !one.isDeleted &&
+        one.service === apiService &&
+        domainOf(one.name) === domain,
+    );
+    if (receivesLogins) return false;
+    if (isGranted(site) || isGranted(domain)) return true;
+    const records = this.#owners.of('domain');
+    const isTaken = (one: Ownership): boolean =>
+      !this.#isOurs(one) &&
+      (domainOf(one.name) === domain || (one.isUsed && one.name === wildcard));
+    return isGranted(wildcard) && !records.some(isTaken);
+  }
+
+  /** Whether a registry's image is public cannot be read from the configuration, so the host that signs checks that. */
+  #mayRunImage(project: string, image: string): boolean {
+    const name = repositoryOf(image);
+    if (this.#isGranted(project, 'image', name)) return true;
+    const owner = this.#owners.prefixOf(name);
+    if (owner !== undefined) return owner === project;
+    return !this.#checksOwners || !this.#owners.isPrivateImage(image);
+  }
+
+  #usesImage(image: string): boolean {
+    return this.#owners.objects.some(
+      (one) => !one.isDeleted && one.image === image && this.#projectOf(one) !== undefined,
+    );
   }
 
   #projectOf({ kind, name, source, service }: Identity): string | undefined {
     if (!['service', 'storage', 'secret', 'site'].includes(kind)) return undefined;
     return this.projects.find((project) => {
       if (source !== commandSource) return source === project;
-      if (kind === 'site') return this.#named.get(`service ${service}`)?.[0]?.source === project;
+      if (kind === 'site') return this.#owners.named('service', service)[0]?.source === project;
       return kind === 'secret' ? isSecretOf(project, name) : kind === 'storage' && name === project;
     });
   }
 
-  #isGranted(project: string, [kind, name]: Claim): boolean {
-    const [domain = ''] = name.split('/');
-    const names = kind === 'domain' ? [name, domain, domain.replace(/^[^.]+/, '*')] : [name];
-    return names.some((one) => this.#document.leaf('settings', grantPointer(project, [kind, one])));
+  #isGranted(project: string, kind: GrantKind, name: string): boolean {
+    return Boolean(this.#document.leaf('settings', grantPointer(project, kind, name)));
   }
 
   #ofObject(id: ObjectId, puts: readonly LeafPut[]): readonly string[] {
@@ -130,29 +230,20 @@ export class ProjectScope {
     if (project === undefined || !this.owns(is.kind, is.name))
       return [`change ${is.kind} ${is.name}`];
     // What another operator has given to the object stays allowed.
-    const kept = new Set(this.#claims(project, before).map(String));
-    return this.#claims(project, after)
-      .filter((claim) => !kept.has(String(claim)) && !this.#isGranted(project, claim))
-      .map((claim) => describeClaim(project, claim));
-  }
-
-  #claims(project: string, leaves: LeafMap): readonly Claim[] {
-    const draft = draftOf(leaves);
-    if (draft === null) return [];
-    return claimsOf(draft, leaves, {
-      project,
-      isOwnName: (name) => this.#prefixOf(name) === project,
-      isOwnService: (name) => this.owns('service', name),
-      isOthersImage: (image) => (this.#prefixOf(repositoryOf(image)) ?? project) !== project,
-    });
+    const kept = new Set(activeReferences(before).map(keyOf));
+    return activeReferences(after)
+      .filter((reference) => !kept.has(keyOf(reference)) && !this.mayUse(project, reference))
+      .map((reference) => describeReference(project, reference));
   }
 
   #ofSetting({ pointer }: LeafPut): readonly string[] {
     const [group = '', name = '', service = ''] = segmentsOf(pointer);
     if (group === 'exposed' && this.#document.leaf('settings', pointer) === null) return [];
     if (group === 'images' || group === 'exposed') {
-      const isFree = this.ownsImage(name) || this.#prefixOf(repositoryOf(name)) === undefined;
-      const isAllowed = isFree && !this.othersImages().includes(name);
+      const isPublic =
+        this.#owners.prefixOf(repositoryOf(name)) === undefined &&
+        (!this.#checksOwners || this.#usesImage(name) || !this.#owners.isPrivateImage(name));
+      const isAllowed = (this.ownsImage(name) || isPublic) && !this.othersImages().includes(name);
       return isAllowed ? [] : [`replace image ${name}, which another project uses`];
     }
     const isOwn =
@@ -163,8 +254,24 @@ export class ProjectScope {
   }
 }
 
-export function describeClaim(project: string, [kind, name]: Claim): string {
-  if (!grantKinds.some((one) => one === kind)) return `use ${kind} ${name}`;
-  const word = name.includes('*') ? `'${name}'` : name;
-  return `use ${kind} ${name} without \`trellis project grant ${project} --${kind} ${word}\``;
+function activeReferences(leaves: LeafMap): readonly Reference[] {
+  return leaves.get('/deleted') === true ? [] : referencesIn(leaves);
+}
+
+/** An image counts with all of its tags. */
+function keyOf([kind, name]: Reference): string {
+  return `${kind} ${kind === 'image' ? repositoryOf(name) : name}`;
+}
+
+/** Returns the command that lets a project use a resource, or null if it cannot be granted. */
+export function grantCommand(project: string, [kind, given]: Reference): string | null {
+  const flag = kind === 'dependency' ? 'service' : kind;
+  if (kind === 'service' || !grantKinds.some((one) => one === flag)) return null;
+  const name = kind === 'image' ? repositoryOf(given) : given;
+  return `trellis project grant ${project} --${flag} ${name.includes('*') ? `'${name}'` : name}`;
+}
+
+export function describeReference(project: string, reference: Reference): string {
+  const command = grantCommand(project, reference);
+  return `use ${keyOf(reference)}${command === null ? '' : ` without \`${command}\``}`;
 }

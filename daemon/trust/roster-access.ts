@@ -28,6 +28,7 @@ export interface RosterAccess extends Pick<
   /** Returns the records of all single-use codes for inviting operators, including used and expired ones. */
   operatorCodes(): readonly OperatorRecord[];
   rightsOf: Authorization['rightsOf'];
+  limitedProjects: Authorization['limitedProjects'];
   operatorsEver: Authorization['operatorsEver'];
   disputedOperators: Authorization['disputedOperators'];
   isLoginOver: Authorization['isLoginOver'];
@@ -58,6 +59,7 @@ export function rosterView(
     disputedOperators: () => roster.authorization().disputedOperators(),
     operatorCodes: () => roster.authorization().invitations(),
     rightsOf: (key) => roster.authorization().rightsOf(key),
+    limitedProjects: (env) => roster.authorization().limitedProjects(env),
     session: (id) => roster.anySession(id),
     meet: (signed, options) => roster.meet(signed, options),
     forget: (id) => roster.forget(id),

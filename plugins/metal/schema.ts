@@ -7,6 +7,7 @@ import { readNetwork, formatIpv4 } from '../../crdt/addresses/networks.ts';
 import { prefixLengthOf } from '../../crdt/addresses/tunnel-address.ts';
 import { addressNumber, isInSpan, rangeSpan, subnetSpan } from './schema/addresses.ts';
 import type { Rules } from '../../crdt/privileges/privilege.ts';
+import { named } from '../../crdt/privileges/references.ts';
 
 declare module '../../crdt/plugin-schema.ts' {
   interface PluginSettings {
@@ -47,6 +48,7 @@ const granting = (what: string) =>
   ({
     promotion: 'stays',
     change: 'nothing',
+    refersTo: 'none',
     // The paths of scripts and packages are relative to the source file.
     privilege: (value: unknown, { source }: Named, rules: Rules) => [
       { what, detail: `${String(value)} ${rules && source}` },
@@ -119,6 +121,7 @@ const netboot: Kind<
       about: 'The first three hosts of this role in the subnet, by name, are the provisioners.',
       example: 'web',
       form: nameOf('role'),
+      refersTo: named('role'),
       default: provisionerRole,
     },
     range: {
@@ -242,6 +245,7 @@ const system: Kind<SystemDefinition, SpecFor<SystemDefinition>, 'systems'> = {
     },
     maxAgeMs: {
       ...runs,
+      refersTo: 'none',
       privilege: 'none',
       title: 'maximum age',
       inFile: 'maxAge',

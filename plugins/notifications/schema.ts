@@ -8,6 +8,7 @@ import { checkedText, nameOf, oneOf, time } from '../../crdt/kinds/forms.ts';
 import { listForm } from '../../crdt/kinds/lists.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 import { channelTypes, type ChannelType } from './schema/channel-types.ts';
+import { named } from '../../crdt/privileges/references.ts';
 
 interface ChannelFields {
   readonly type: ChannelType;
@@ -47,7 +48,15 @@ function field(title: string, about: string, example: string) {
     const text = typeof value === 'number' ? formatDuration(value) : String(value);
     return [{ what: 'sends findings out of the cluster', item: `${title} ${text}` }];
   };
-  return { title, about, example, promotion: 'stays', change: 'nothing', privilege } as const;
+  return {
+    title,
+    about,
+    example,
+    promotion: 'stays',
+    change: 'nothing',
+    refersTo: 'none',
+    privilege,
+  } as const;
 }
 
 const channel: Kind<Channel, ChannelSpec, 'channels'> = {
@@ -65,6 +74,7 @@ const channel: Kind<Channel, ChannelSpec, 'channels'> = {
     secret: {
       ...field('secret', 'The secret with the URL. Defaults to `channel-NAME`.', 'ntfy-url'),
       form: checkedText('name of a secret', secretNameError),
+      refersTo: named('secret'),
     },
     to: {
       ...field('recipients', 'The recipients of a mail channel.', '[ops@example.com]'),
@@ -99,6 +109,7 @@ const channel: Kind<Channel, ChannelSpec, 'channels'> = {
     role: {
       ...field('role', 'Only hosts of this role get the URL and send.', 'web'),
       form: nameOf('role'),
+      refersTo: named('role'),
     },
   },
   check: (spec, { fields, path, errors }) => {

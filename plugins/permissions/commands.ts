@@ -13,9 +13,19 @@ import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 
 export interface GrantRow {
   readonly project: string;
-  /** 'domain', 'port', 'network', 'image' or 'secret'. */
+  /** 'domain', 'port', 'network', 'image', 'secret' or 'service'. */
   readonly kind: string;
   readonly name: string;
+}
+
+export interface OwnerRow {
+  /** 'domain', 'image', 'storage' or 'uploaded file'. */
+  readonly kind: string;
+  readonly name: string;
+  /** The project or file that the resource belongs to. Null if it belongs to the environment. */
+  readonly owner: string | null;
+  /** False if nothing uses the resource now. It keeps its owner. */
+  readonly isUsed: boolean;
 }
 
 const limits = { countMax: 100, max: 253, default: [] } as const;
@@ -28,16 +38,17 @@ const changesGrants = {
     stringsFlag(
       'domain',
       'DOMAIN',
-      "Domain for sites; '*.example.com' covers its subdomains",
+      "Domain for sites; '*.example.com' covers subdomains that have no other owner",
       limits,
     ),
     stringsFlag('port', 'PORT', 'Port to publish on the hosts', limits),
     stringsFlag('network', 'NAME', 'Shared network to join, or subnet to use', limits),
     stringsFlag('image', 'NAME', 'Private image to run, build and push, with any tag', limits),
     stringsFlag('secret', 'NAME', 'Secret to read', limits),
+    stringsFlag('service', 'NAME', 'Service to depend on and to use in templates', limits),
     ...editFlags,
   ],
-  audited: ['domain', 'port', 'network', 'image'],
+  audited: ['domain', 'port', 'network', 'image', 'service'],
   view: edited,
 } as const;
 
@@ -55,6 +66,18 @@ export default section('cluster', {
     ...changesGrants,
     answer: typed<EditAnswer>(),
     examples: ['trellis project revoke shop --port 8080'],
+  }),
+  'project owners': command({
+    summary: 'List the owners of domains, private images, storage and uploaded files',
+    ...reads,
+    examples: ['trellis project owners'],
+    answer: typed<readonly OwnerRow[]>(),
+    view: listView<OwnerRow>('no domains, private images, storage or uploaded files', (row) => ({
+      KIND: row.kind,
+      NAME: row.name,
+      OWNER: row.owner ?? '(environment)',
+      USED: row.isUsed ? 'yes' : 'no',
+    })),
   }),
   'project grants': command({
     summary: 'List what projects may use outside themselves',

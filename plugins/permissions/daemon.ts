@@ -4,14 +4,16 @@ import { readSiteName } from '../../crdt/addresses/site-name.ts';
 import { networkName } from '../../crdt/compose/top-networks.ts';
 import { imageNameError } from '../../crdt/containers/image-name.ts';
 import { segmentsOf, type LeafPut } from '../../crdt/document/leaves.ts';
+import { labelPattern } from '../../crdt/file/field-reader.ts';
 import { secretNameError } from '../../crdt/files/secrets.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import {
   grantKinds,
   grantPointer,
   repositoryOf,
-  type Claim,
+  type GrantKind,
 } from '../../crdt/privileges/project-claims.ts';
+import { Owners } from '../../crdt/privileges/owners.ts';
 import { invalid } from '../../daemon/errors.ts';
 import { envDoc, nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
@@ -20,7 +22,7 @@ import { handle } from '../../daemon/sdk/operations.ts';
 import { projectRules } from './project-rules.ts';
 
 /** Each returns the form in which an edit names the thing, or null if the text is invalid. */
-const parsers: Readonly<Record<(typeof grantKinds)[number], (text: string) => string | null>> = {
+const parsers: Readonly<Record<GrantKind, (text: string) => string | null>> = {
   domain: (text) => {
     const read = readSiteName(text);
     return 'name' in read && !read.name.startsWith(':') ? read.name : null;
@@ -29,6 +31,7 @@ const parsers: Readonly<Record<(typeof grantKinds)[number], (text: string) => st
   network: (text) => (/^[\w./-]+$/.test(text) ? networkName('', '', text) : null),
   image: (text) => (imageNameError(text) === null ? repositoryOf(text) : null),
   secret: (text) => (secretNameError(text) === null ? text : null),
+  service: (text) => (labelPattern.test(text) ? text : null),
 };
 
 export default definePlugin({
@@ -43,22 +46,26 @@ export default definePlugin({
           return group === 'grants' ? { project, kind, name } : [];
         });
     }),
+    handle(commands['project owners'], (context, given) => {
+      const node = nodeOf(context, given);
+      return new Owners(node.reader(envDoc(node))).all();
+    }),
     ...(['grant', 'revoke'] as const).map((verb) =>
       handle(commands[`project ${verb}`], (context, given) => {
         const claims = grantKinds.flatMap((kind) =>
           given[kind]
             .flatMap((one) => one.split(','))
-            .map((text): Claim => {
+            .map((text): readonly [GrantKind, string] => {
               const name = parsers[kind](text.trim());
               if (name === null) throw invalid(`${JSON.stringify(text)} is not a valid ${kind}`);
               return [kind, name];
             }),
         );
         if (claims.length === 0)
-          throw invalid('specify --domain, --port, --network, --image or --secret');
+          throw invalid('specify --domain, --port, --network, --image, --secret or --service');
         const puts = claims.map((claim): LeafPut => ({
           object: 'settings',
-          pointer: grantPointer(given.project, claim),
+          pointer: grantPointer(given.project, ...claim),
           value: verb === 'grant' || null,
         }));
         const names = firstOf(claims.map((one) => one.join(' ')));

@@ -11,6 +11,7 @@ import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { overlapsIn } from './overlaps.ts';
+import { keptReferences } from './kept-references.ts';
 import { checkFile } from './limits.ts';
 
 const pathsMax = 64;
@@ -75,6 +76,13 @@ export default defineHooks({
       skipsDoctor: true,
       find: (node) =>
         [...overlapsIn(node.envView())].map(([subject, text]) => ({ subject, text, todo })),
+    },
+    {
+      code: 'foreign-resource',
+      severity: 'notice',
+      isAdvisory: true,
+      skipsDoctor: true,
+      find: keptReferences,
     },
   ],
 });

@@ -1,5 +1,6 @@
 /** The checks from which the rules for limited operators are built. Each throws FORBIDDEN. */
-import { registrySecretNames } from '../../crdt/containers/registries.ts';
+import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
+import { isContainer } from '../../crdt/containers/host-services.ts';
 import {
   listedIn,
   objectKinds,
@@ -10,13 +11,14 @@ import {
 import { listed } from '../../crdt/listed.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { repositoryOf } from '../../crdt/privileges/project-claims.ts';
-import { describeClaim, ProjectScope } from '../../crdt/privileges/project-scope.ts';
+import { describeReference, ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { ApplyValues } from '../../daemon/operations/operation-hooks.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { isApprovalOn } from '../../daemon/sdk/edits.ts';
+import { usableBlobs } from '../../daemon/sdk/images.ts';
 import { forbidden } from '../../daemon/sdk/operations.ts';
 import { instancesOf, serviceNamed, servicesOfProject } from '../../daemon/sdk/services.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
@@ -83,12 +85,19 @@ export class Limits {
   image(name: string): void {
     this.require(
       this.scope.ownsImage(name),
-      describeClaim(this.scope.projects[0]!, ['image', repositoryOf(name)]),
+      describeReference(this.scope.projects[0]!, ['image', name]),
     );
     this.require(
       !this.scope.othersImages().includes(name),
       `replace image ${name}, which another project uses`,
     );
+  }
+
+  uploads(hashes: readonly string[]): void {
+    if (hashes.length === 0) return;
+    const mayUse = usableBlobs(this.#context);
+    for (const hash of hashes)
+      this.require(mayUse(hash), `use the file ${hash} without uploading it to this host`);
   }
 
   /** A plan covers the whole environment, so it would deploy what others have saved with `--no-plan`. */
@@ -115,11 +124,11 @@ export class Limits {
   }
 }
 
-/** Checks what an edit does not show: the objects that a preview would reveal, and where a file's images come from. */
+/** Checks what an edit does not show: the objects that a preview would reveal, and where a file's images and uploads come from. */
 export async function checkFile(
   context: OperationContext,
   file: DesiredFile,
-  { looks = {}, uploaded = {} }: ApplyValues,
+  { looks = {}, uploaded = {}, dryRun }: ApplyValues,
 ): Promise<null> {
   if (context.scope === undefined) return null;
   const limits = new Limits(context);
@@ -130,19 +139,39 @@ export async function checkFile(
     ['built', 'later'].includes(String(looks[image])),
   );
   for (const image of [...built, ...Object.keys(uploaded)]) limits.image(image);
-  const imagesOf = (all: readonly Pick<Service, 'image' | 'imageVersion'>[]): string[] =>
-    all.flatMap(({ image, imageVersion = image }) => [image, imageVersion]);
-  const { services, secrets } = node.envView();
-  const kept = imagesOf(
-    [...services.values()].filter(({ name }) => scope.owns('service', name)),
-  ).map(repositoryOf);
-  const others = scope.othersImages().map(repositoryOf);
-  for (const image of new Set(imagesOf(file.services))) {
-    const name = repositoryOf(image);
-    const mayBePrivate =
-      others.includes(name) || registrySecretNames(image).some((one) => secrets.has(one));
-    if (!mayBePrivate || kept.includes(name) || scope.ownsImage(image)) continue;
-    if (!(await context.runtime?.atRegistry(image, undefined, true))) limits.image(image);
+  // A rollback takes its file from the project's own history.
+  if (context.editing?.call === 'project/rollback') return null;
+  if (!dryRun) limits.uploads(file.services.flatMap((service) => carriedBlobs(service)));
+  const own = [...node.envView().services.values()].filter(({ name }) =>
+    scope.owns('service', name),
+  );
+  for (const image of imagesOf(file.services)) {
+    if (scope.ownsImage(image) || (await mayRun(context, image, imagesOf(own)))) continue;
+    const action = describeReference(scope.projects[0]!, ['image', image]);
+    limits.require(false, `${action}, because no registry offers ${image} to everyone`);
   }
   return null;
+}
+
+function imagesOf(services: readonly Pick<Service, 'image' | 'imageVersion'>[]): readonly string[] {
+  const all = services
+    .filter((service) => isContainer(service))
+    .flatMap(({ image, imageVersion = image }) => [image, imageVersion]);
+  return [...new Set(all)];
+}
+
+/**
+ * Hosts would take an image from the cluster, from their engine, or with root's login to its registry. So it must be
+ * public, or another tag of a private image that an operator has given to the project.
+ */
+async function mayRun(
+  { runtime }: OperationContext,
+  image: string,
+  running: readonly string[],
+): Promise<boolean> {
+  const isPublic = async (name: string): Promise<boolean> =>
+    (await runtime?.atRegistry(name, undefined, true)) != null;
+  if (running.includes(image) || (await isPublic(image))) return true;
+  const given = running.find((one) => repositoryOf(one) === repositoryOf(image));
+  return given !== undefined && !(await isPublic(given));
 }

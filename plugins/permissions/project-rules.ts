@@ -62,6 +62,7 @@ function checkApply(limits: Limits, params: CallParams<'plan/show'>): void {
     params.firstRole === undefined,
     'create the first role, which `trellis role add main --host HOST` does',
   );
+  limits.uploads((params.sent ?? []).flatMap(({ blob }) => blob ?? []));
   for (const name of Object.keys(params.secrets ?? {})) limits.object('secret', name);
 }
 
@@ -154,6 +155,9 @@ const ofServices: typeof ofDeployment = {
   'project/variables': source,
   'project/set-variables': { ...source, plans: true },
   'project/grants': rows('project', 'project'),
+  'project/owners': {
+    filter: ({ scope }, all) => all.filter(({ owner }) => scope.projects.includes(owner ?? '')),
+  },
   'project/start': rollout,
   'project/stop': rollout,
   'project/restart': rollout,

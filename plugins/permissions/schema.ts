@@ -14,7 +14,7 @@ export default defineSchema({
     level: 8,
     privileges: {
       [allowedPathsPointer]: 'paths.allow opens directories to all operators',
-      '/grants': 'lets a project use a domain, port, network, image or secret',
+      '/grants': 'lets a project use a domain, port, network, image, secret or service',
     },
     read: (leaves) => {
       const allowedPaths = readAllowedPaths(leaves.get(allowedPathsPointer));

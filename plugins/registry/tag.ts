@@ -38,7 +38,7 @@ export async function tagImage(
   refuseUnrunnable(context, users, new Map([[image, row.platform!]]));
   if (dryRun) return row;
   await copyToOtherHost(context, row.manifest as Hash);
-  const added = await withImagePorts(context, [putOf(node, row)]);
+  const added = await withImagePorts(context, [putOf(node, row, true)]);
   const puts = [...added, ...removalPuts(node, oldTags(node, image))];
   await recordPush(context, { wait: true, timeoutMs: 60_000 }, image, puts);
   return row;

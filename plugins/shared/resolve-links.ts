@@ -11,11 +11,11 @@ const linksMax = 40;
  */
 export function resolveLinks(path: string): Promise<string> {
   let links = 0;
-  const resolve = (next: string): Promise<string> =>
-    realpath(next).catch(async () => {
-      if (dirname(next) === next) return next;
-      const parent = await resolve(dirname(next));
-      const own = join(parent, basename(next));
+  const resolve = (at: string): Promise<string> =>
+    realpath(at).catch(async () => {
+      if (dirname(at) === at) return at;
+      const parent = await resolve(dirname(at));
+      const own = join(parent, basename(at));
       const target = await readlink(own).catch(() => null);
       if (target === null || ++links > linksMax) return own;
       return await resolve(isAbsolute(target) ? target : `${parent}/${target}`);

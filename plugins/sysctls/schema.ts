@@ -57,6 +57,7 @@ export default defineSchema({
         form: sysctlsForm,
         level: 7,
         before: 'signers',
+        refersTo: 'none',
         privilege: (sysctls: Readonly<Record<string, string>>, { name }: ObjectSpec) =>
           Object.entries(sysctls).map(([item, detail]) => ({
             what: 'sets kernel parameters',

@@ -18,8 +18,13 @@ import {
 import { hostFactOf } from '../../daemon/sdk/services.ts';
 import { secretSource } from '../api.ts';
 import { sendersOf } from '../notifications/service.ts';
-import { createToken, hasToken, revokeToken } from './records.ts';
+import { createToken, hasToken, members, revokeToken } from './records.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
+
+/** Returns the projects of a node's environment that any token or operator is limited to. */
+export function limitedProjects(node: NodeApi): readonly string[] {
+  return members.get(node.at(node.homeEnv))?.roster.limitedProjects(node.env) ?? [];
+}
 
 /** Returns the name under which a plugin's changes to a project appear in the history. */
 export function automationName(purpose: string, env: string, project: string): string {

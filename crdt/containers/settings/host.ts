@@ -9,8 +9,20 @@ import {
   securityOptionGrants,
 } from '../../privileges/containers.ts';
 import { grantFor } from '../../privileges/privilege.ts';
-import { parseNetworkVolume } from '../network-volume.ts';
+import { parseNetworkVolume, secretOf } from '../network-volume.ts';
 import { isMountPoint, like, type Setting } from './setting.ts';
+import { references, type Reference } from '../../privileges/references.ts';
+import { isPublicPath } from '../../privileges/host-paths.ts';
+import { joinedIn } from '../shared-namespaces.ts';
+
+function hostPathReferences(text: string): readonly Reference[] {
+  const [path = '', options = ''] = text.split(':');
+  return references('host path', options === 'ro' && isPublicPath(path) ? null : text);
+}
+
+function joinedService(mode: string): readonly Reference[] {
+  return references('service', joinedIn(mode));
+}
 
 export const hostSettings = {
   hostPaths: {
@@ -23,6 +35,7 @@ export const hostSettings = {
     isText: like(/^\/[^\0\n:]*(:(ro|r?(private|shared|slave))(,(ro|r?(private|shared|slave)))?)?$/),
     words: ['a map of container paths to host paths', ", such as { /photos: '/mnt/photos:ro' }"],
     level: 4,
+    refersTo: hostPathReferences,
     privilege: hostPathGrants,
   },
   pathScopes: {
@@ -35,6 +48,7 @@ export const hostSettings = {
     isText: like(/^(shared|local)$/),
     words: ['a map of host paths to shared or local', ', such as { /mnt/photos: shared }'],
     level: 7,
+    refersTo: 'none',
     privilege: 'none',
   },
   networkVolumes: {
@@ -51,6 +65,8 @@ export const hostSettings = {
       ", such as { /media: ':/export/media nfs addr=10.0.0.3' }",
     ],
     level: 7,
+    refersTo: (text) =>
+      references('uploaded file', secretOf(parseNetworkVolume(text)?.options ?? '')),
     privilege: networkVolumeGrants,
   },
   privileged: {
@@ -59,6 +75,7 @@ export const hostSettings = {
     example: 'true',
     as: 'flag',
     level: 4,
+    refersTo: 'none',
     privilege: grantFor('has full access to its host', true),
   },
   capAdd: {
@@ -69,6 +86,7 @@ export const hostSettings = {
     isText: like(/^[A-Z_]{2,40}$/),
     words: ['a list of capabilities', ', such as [NET_ADMIN]'],
     level: 4,
+    refersTo: 'none',
     privilege: capabilityGrants,
   },
   devices: {
@@ -79,6 +97,7 @@ export const hostSettings = {
     isText: like(/^(\/[^\0\n:]+(:\/[^\0\n:]+)?(:[rwm]{1,3})?|[\w.-]+\/[\w.-]+=[\w.:-]+)$/),
     words: ['a list of host devices', ", such as ['/dev/ttyUSB0:/dev/modem']"],
     level: 4,
+    refersTo: 'none',
     privilege: deviceGrants,
   },
   deviceRules: {
@@ -89,6 +108,7 @@ export const hostSettings = {
     isText: like(/^[abc] (\d+|\*):(\d+|\*) [rwm]{1,3}$/),
     words: ['a list of rules', " such as ['c 189:* rmw']"],
     level: 4,
+    refersTo: 'none',
     privilege: deviceRuleGrants,
   },
   gpus: {
@@ -99,6 +119,7 @@ export const hostSettings = {
     isText: like(/^(all|[1-9]\d{0,2}|ids:[\w.:/-]+(,[\w.:/-]+)*)$/),
     words: ['all, a number, or IDs', " such as 'ids:0,1'"],
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   runtime: {
@@ -108,6 +129,7 @@ export const hostSettings = {
     as: 'text',
     isText: like(/^[A-Za-z0-9._-]{1,100}$/),
     level: 4,
+    refersTo: 'none',
     privilege: runtimeGrants,
   },
   networkMode: {
@@ -119,6 +141,7 @@ export const hostSettings = {
     isText: like(/^(host|none|with:[a-z0-9][a-z0-9-]*)$/),
     words: 'host, none or with:SERVICE',
     level: 4,
+    refersTo: joinedService,
     privilege: grantFor("uses the host's network", 'host'),
   },
   pidMode: {
@@ -130,6 +153,7 @@ export const hostSettings = {
     isText: like(/^(host|with:[a-z0-9][a-z0-9-]*)$/),
     words: 'host or with:SERVICE',
     level: 4,
+    refersTo: joinedService,
     privilege: grantFor("can see and kill the host's processes", 'host'),
   },
   ipcMode: {
@@ -141,6 +165,7 @@ export const hostSettings = {
     isText: like(/^(host|none|private|shareable|with:[a-z0-9][a-z0-9-]*)$/),
     words: 'host, none, private, shareable or with:SERVICE',
     level: 4,
+    refersTo: joinedService,
     privilege: grantFor("shares memory with the host's processes", 'host'),
   },
   cgroupMode: {
@@ -152,6 +177,7 @@ export const hostSettings = {
     isText: like(/^(host|private)$/),
     words: 'host or private',
     level: 4,
+    refersTo: 'none',
     privilege: grantFor("can see the host's cgroups", 'host'),
   },
   userMode: {
@@ -162,6 +188,7 @@ export const hostSettings = {
     isText: like(/^host$/),
     words: 'host',
     level: 4,
+    refersTo: 'none',
     privilege: grantFor("uses the host's user IDs, including root", 'host'),
   },
   utsMode: {
@@ -172,6 +199,7 @@ export const hostSettings = {
     isText: like(/^host$/),
     words: 'host',
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   securityOptions: {
@@ -182,6 +210,7 @@ export const hostSettings = {
     isText: like(/^(apparmor|seccomp|label|systempaths|writable-cgroups)=[^\0\n]+$/),
     words: ['a list', " such as ['apparmor=unconfined']"],
     level: 4,
+    refersTo: 'none',
     privilege: securityOptionGrants,
   },
 } as const satisfies Record<string, Setting>;

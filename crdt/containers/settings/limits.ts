@@ -1,5 +1,6 @@
 /** Container settings for groups, process and CPU limits, and the image's platform. */
 import { like, type Setting } from './setting.ts';
+import { imageReferences } from '../../privileges/references.ts';
 
 export const limitSettings = {
   groupAdd: {
@@ -10,6 +11,7 @@ export const limitSettings = {
     isText: like(/^[A-Za-z0-9_][A-Za-z0-9_.-]*$/),
     words: 'a list of group names or IDs',
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   pidsMax: {
@@ -18,6 +20,7 @@ export const limitSettings = {
     example: '200',
     as: 'count',
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   cpuSet: {
@@ -28,6 +31,7 @@ export const limitSettings = {
     isText: like(/^\d{1,4}(-\d{1,4})?(,\d{1,4}(-\d{1,4})?)*$/),
     words: ['a CPU list', " such as '0-2,5'"],
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   platform: {
@@ -39,6 +43,7 @@ export const limitSettings = {
     isText: like(/^[a-z0-9]+(\/[a-z0-9_]+(\/[a-z0-9]+)?)?$/),
     words: ['a platform', " such as 'linux/arm64'"],
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   imageVersion: {
@@ -51,6 +56,7 @@ export const limitSettings = {
     isText: like(/^[^\s@]+@sha256:[0-9a-f]{64}$/),
     words: 'an image name with a digest',
     level: 4,
+    refersTo: imageReferences,
     privilege: 'none',
   },
 } as const satisfies Record<string, Setting>;

@@ -1,6 +1,7 @@
 /** Container settings for IP addresses, private networks and name resolution. */
 import { subnetGrants } from '../../privileges/containers.ts';
 import { isAddress, isName, like, type Setting } from './setting.ts';
+import { keyedBy, references } from '../../privileges/references.ts';
 
 export const networkSettings = {
   addresses: {
@@ -12,6 +13,7 @@ export const networkSettings = {
     isText: isAddress,
     words: ['a map of networks to addresses', ', such as { shop: 172.30.9.53 }'],
     level: 4,
+    refersTo: keyedBy('network'),
     privilege: 'none',
   },
   subnets: {
@@ -24,6 +26,8 @@ export const networkSettings = {
     isText: like(/^\d{1,3}(\.\d{1,3}){3}\/([89]|[12]\d|30)$/),
     words: ['a map of networks to subnets', ", such as { shop: '172.30.9.0/24' }"],
     level: 4,
+    // The host would route the subnet to the containers, even if it is that of its own network.
+    refersTo: (subnet, network) => references('network', network, subnet),
     privilege: subnetGrants,
   },
   internal: {
@@ -33,6 +37,7 @@ export const networkSettings = {
     example: 'true',
     as: 'flag',
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   dns: {
@@ -43,6 +48,7 @@ export const networkSettings = {
     isText: isAddress,
     words: 'a list of IP addresses',
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   dnsSearch: {
@@ -51,6 +57,7 @@ export const networkSettings = {
     example: '[example.org]',
     as: 'texts',
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   dnsOptions: {
@@ -59,6 +66,7 @@ export const networkSettings = {
     example: "['ndots:2']",
     as: 'texts',
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   extraHosts: {
@@ -71,6 +79,7 @@ export const networkSettings = {
     isText: (text) => text === 'host-gateway' || isAddress(text),
     words: ['a map of names to addresses', ", such as { old.test: '10.0.0.7' }"],
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
 } as const satisfies Record<string, Setting>;

@@ -1,6 +1,7 @@
 /** Settings that affect only the container itself: its process, its files, and how it starts and stops. */
 import { parseStoragePart } from '../mount-text.ts';
 import { isHostName, isMountPoint, isName, isPath, like, type Setting } from './setting.ts';
+import { keyedBy, named, references, type Reference } from '../../privileges/references.ts';
 
 /**
  * Whether a value of `keeps` (the storage path of a writable mounted file) is valid. It must not specify initial
@@ -11,6 +12,11 @@ function isKeptPart(text: string): boolean {
   return part !== null && part.part !== '' && part.begin === 'nothing';
 }
 
+function initialContents(mount: string): readonly Reference[] {
+  const begin = parseStoragePart(mount)?.begin;
+  return references('uploaded file', typeof begin === 'object' ? begin.blob : null);
+}
+
 export const processSettings = {
   entrypoint: {
     title: 'entrypoint',
@@ -19,6 +25,7 @@ export const processSettings = {
     as: 'texts',
     isFreeText: true,
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   hostname: {
@@ -29,6 +36,7 @@ export const processSettings = {
     isText: isHostName,
     words: 'a host name of at most 63 letters, digits, dashes and dots',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   user: {
@@ -39,6 +47,7 @@ export const processSettings = {
     isText: like(/^[A-Za-z0-9_][A-Za-z0-9_.-]*(:[A-Za-z0-9_][A-Za-z0-9_.-]*)?$/),
     words: 'USER or USER:GROUP, as names or IDs',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   workingDir: {
@@ -49,6 +58,7 @@ export const processSettings = {
     isText: isPath,
     words: 'an absolute path',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   mounts: {
@@ -64,6 +74,7 @@ export const processSettings = {
       ", such as { /data: files, /etc/app: 'conf:ro' }",
     ],
     level: 2,
+    refersTo: initialContents,
     privilege: 'none',
   },
   carries: {
@@ -76,6 +87,7 @@ export const processSettings = {
     isText: like(/^[0-9a-f]{64}$/),
     words: 'a map of container paths to hashes of files uploaded to the cluster',
     level: 2,
+    refersTo: named('uploaded file'),
     privilege: 'none',
   },
   keeps: {
@@ -91,6 +103,7 @@ export const processSettings = {
       ", such as { /acme.json: single/acme.json, /read.json: 'single/acme.json:ro' }",
     ],
     level: 4,
+    refersTo: 'none',
     privilege: 'none',
   },
   imageVolumes: {
@@ -100,6 +113,7 @@ export const processSettings = {
     example: 'true',
     as: 'flag',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   networks: {
@@ -112,6 +126,7 @@ export const processSettings = {
     isText: isHostName,
     words: ['a map of networks to lists of host names', ', such as { shop: [db] }'],
     level: 2,
+    refersTo: keyedBy('network'),
     privilege: 'none',
   },
   restart: {
@@ -122,6 +137,7 @@ export const processSettings = {
     isText: like(/^(always|on-error(:[1-9]\d{0,3})?|never)$/),
     words: 'always, on-error, on-error:TIMES or never',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   waitFor: {
@@ -135,6 +151,8 @@ export const processSettings = {
     words: 'a map of services to started, healthy or done',
     change: 'nothing',
     level: 2,
+    refersTo: (condition, service) =>
+      references(condition === 'done' ? 'job' : 'dependency', service),
     privilege: 'none',
   },
   restartWith: {
@@ -146,6 +164,7 @@ export const processSettings = {
     words: 'a list of services',
     change: 'nothing',
     level: 8,
+    refersTo: named('dependency'),
     privilege: 'none',
   },
   imageHealth: {
@@ -154,6 +173,7 @@ export const processSettings = {
     example: 'false',
     as: 'flag',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   init: {
@@ -163,6 +183,7 @@ export const processSettings = {
     example: 'false',
     as: 'flag',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   noNewPrivileges: {
@@ -172,6 +193,7 @@ export const processSettings = {
     example: 'false',
     as: 'flag',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   readOnly: {
@@ -180,6 +202,7 @@ export const processSettings = {
     example: 'true',
     as: 'flag',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   tmpfs: {
@@ -190,6 +213,7 @@ export const processSettings = {
     isText: isPath,
     words: 'a list of absolute paths',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   shmSize: {
@@ -198,6 +222,7 @@ export const processSettings = {
     example: '256Mi',
     as: 'bytes',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   ulimits: {
@@ -209,6 +234,7 @@ export const processSettings = {
     isText: like(/^-?\d{1,15}(:-?\d{1,15})?$/),
     words: ['a map of limits to SOFT:HARD', ", such as { nofile: '1024:4096' }"],
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   sysctls: {
@@ -219,6 +245,7 @@ export const processSettings = {
     isKey: like(/^[a-z0-9_.-]{3,100}$/),
     words: ['a map of lowercase names to values', ", such as { net.core.somaxconn: '1024' }"],
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   labels: {
@@ -228,6 +255,7 @@ export const processSettings = {
     as: 'pairs',
     isFreeText: true,
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   capDrop: {
@@ -238,6 +266,7 @@ export const processSettings = {
     isText: like(/^[A-Z_]{2,40}$/),
     words: ['a list of capabilities', ', such as [NET_RAW]'],
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   stopSignal: {
@@ -248,6 +277,7 @@ export const processSettings = {
     isText: like(/^(SIG)?[A-Z0-9+]{1,12}$/),
     words: ['a signal', ' such as SIGINT'],
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   stdin: {
@@ -256,6 +286,7 @@ export const processSettings = {
     example: 'true',
     as: 'flag',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   tty: {
@@ -264,6 +295,7 @@ export const processSettings = {
     example: 'true',
     as: 'flag',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   logSize: {
@@ -272,6 +304,7 @@ export const processSettings = {
     example: '10Mi',
     as: 'bytes',
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
   logFiles: {
@@ -281,6 +314,7 @@ export const processSettings = {
     as: 'count',
     max: 100,
     level: 2,
+    refersTo: 'none',
     privilege: 'none',
   },
 } as const satisfies Record<string, Setting>;

@@ -12,7 +12,7 @@ export interface SettingValues {
   lists: Readonly<Record<string, readonly string[]>>;
 }
 
-type Declared = 'title' | 'about' | 'example' | 'level' | 'privilege';
+type Declared = 'title' | 'about' | 'example' | 'level' | 'privilege' | 'refersTo';
 
 export interface Setting extends Required<Pick<Field, Declared>>, Pick<Field, 'isFreeText'> {
   readonly as: keyof SettingValues;

@@ -17,14 +17,15 @@ import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { saltIn, type ProjectSalt } from '../../compose/salt.ts';
 import { archiveBytesMax, extraEntryBytes, permissionsIn } from '../../compose/tar.ts';
+import { storeUpload, usableBlobs } from './uploads.ts';
 import type { NodeApi } from '../../node-api.ts';
 
 export const fileOperations: readonly Operation[] = [
   handle(desiredCommands['file put'], async (context, given) => {
     nodeOf(context, given);
-    const { io, blobs } = context;
+    const { io } = context;
     if (io === null) throw invalid('the content must be sent as a stream');
-    const stored = await blobs.put(bytesOf(io, archiveBytesMax));
+    const stored = await storeUpload(context, bytesOf(io, archiveBytesMax));
     if (stored.hash === given.hash) return stored;
     throw invalid(`the uploaded content has hash ${stored.hash}, expected ${given.hash}`);
   }),
@@ -34,11 +35,13 @@ export const fileOperations: readonly Operation[] = [
       hasContent: z.boolean(),
       isGzip: z.boolean().default(false),
     },
-    run: async ({ blobs, io }, { hash, hasContent, isGzip }) => {
+    run: async (context, { hash, hasContent, isGzip }) => {
+      const { blobs, io } = context;
       // The store refuses what the disk has no space for.
       const bytes = hasContent && io !== null && bytesOf(io, Infinity);
-      if (bytes) await blobs.put(isGzip ? Readable.from(bytes).compose(createGunzip()) : bytes);
-      return { isStored: blobs.has(hash as Hash) };
+      if (bytes)
+        await storeUpload(context, isGzip ? Readable.from(bytes).compose(createGunzip()) : bytes);
+      return { isStored: blobs.has(hash as Hash) && usableBlobs(context)(hash) };
     },
   }),
   handle(desiredCommands['file salt'], async (context, given) => {

@@ -179,7 +179,7 @@ async function changedUploads(
         look: 'trellis history',
         override: '--overwrite',
       });
-    rows.push(await uploadedImage(context.blobs, image, hash));
+    rows.push(await uploadedImage(context, image, hash));
   }
   return rows;
 }

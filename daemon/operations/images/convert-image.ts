@@ -13,6 +13,8 @@ import {
 } from '../../../plugins/docker/images/manifest.ts';
 import { ClusterError } from '../../errors.ts';
 import type { ImageRow } from './image-answers.ts';
+import { usableBlobs } from '../desired/uploads.ts';
+import type { OperationContext } from '../operation.ts';
 import { parseJson } from '../wire-lines.ts';
 
 /** Finds the stored, uncompressed form of an upload by its digest. */
@@ -22,13 +24,14 @@ interface Uploads {
 
 /** Verifies an image whose parts a client has sent with `image/store`. Rejects with INVALID. */
 export async function uploadedImage(
-  blobs: Blobs,
+  context: OperationContext,
   reference: string,
   manifest: string,
 ): Promise<ImageRow> {
+  const [{ blobs }, mayUse] = [context, usableBlobs(context)];
   const find: Uploads['find'] = (digest) => {
     const hash = hashOf(digest);
-    return hash !== null && blobs.has(hash) ? { hash } : null;
+    return hash !== null && blobs.has(hash) && mayUse(hash) ? { hash } : null;
   };
   return { reference, ...(await convertImage(blobs, { find }, `sha256:${manifest}`, [])) };
 }

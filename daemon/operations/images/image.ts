@@ -14,7 +14,8 @@ import { withImagePorts, expectedImage, storedVersion } from './image-config.ts'
 import { uploadedImage } from './convert-image.ts';
 import { commonArchitecture } from './image-hosts.ts';
 import { handle } from '../handle.ts';
-import { nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
+import { isPushedImage, pushedOrigin } from '../../../crdt/settings.ts';
+import { envDoc, nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { reportStep } from '../progress.ts';
@@ -52,8 +53,8 @@ export const imageOperations: readonly Operation[] = [
     }
     const row = await (manifest === undefined
       ? pushImage(context, image)
-      : uploadedImage(context.blobs, image, manifest));
-    const puts = await withImagePorts(context, [putOf(node, row)]);
+      : uploadedImage(context, image, manifest));
+    const puts = await withImagePorts(context, [putOf(node, row, true)]);
     return { ...row, ...(await recordPush(context, given, row.reference, puts)) };
   }),
 ];
@@ -156,14 +157,20 @@ export async function pushImage(
   return { ...row, platform, ...(isPulled && { pulledFrom: imageWithoutTag(reference) }) };
 }
 
-/** Builds the field write that adds an image to the cluster's configuration, once its layers have been stored. */
-export function putOf(node: NodeApi, row: ImageRow): LeafPut {
+/**
+ * Builds the field write that adds an image to the cluster's configuration, once its layers have been stored. An image
+ * that an operator has pushed stays private until a version from a registry replaces it.
+ */
+export function putOf(node: NodeApi, row: ImageRow, isPushed = false): LeafPut {
   const { reference, manifest, imageId, sizeBytes, platform, pulledFrom } = row;
   const level = node.envView().needs ?? firstLevel;
-  const origin = pulledFrom !== undefined && level >= pulledFromLevel ? [pulledFrom] : [];
+  const pointer = pointerOf('images', reference);
+  const isPrivate = isPushed || isPushedImage(node.reader(envDoc(node)).leaf('settings', pointer));
+  const origin =
+    level < pulledFromLevel ? [] : [pulledFrom ?? (isPrivate ? pushedOrigin : [])].flat();
   const isKnown = platform !== undefined && level >= platformLevel;
   const value = [manifest, imageId, sizeBytes, ...(isKnown ? [platform, ...origin] : [])];
-  return { object: 'settings', pointer: pointerOf('images', reference), value };
+  return { object: 'settings', pointer, value };
 }
 
 /**

@@ -73,6 +73,7 @@ type Grant = HashedRecord<OperatorRecord>;
 type Node = Revocation | Grant;
 
 export class Authorization {
+  readonly #limited = new Map<string, readonly string[]>();
   readonly #records: AuthorizationRecords;
   readonly #revocations: ReadonlyMap<string, readonly Revocation[]>;
   readonly #operators: ReadonlyMap<string, readonly Grant[]>;
@@ -168,6 +169,15 @@ export class Authorization {
     return this.rightsOf(key).flatMap((one) =>
       (one.env ?? env) === env ? (one.project ?? []) : [],
     );
+  }
+
+  /** Returns the projects that any operator or token is limited to, sorted. */
+  limitedProjects(env: string): readonly string[] {
+    const limited = (): readonly string[] =>
+      this.operators().flatMap(({ publicKey }) => this.projectsOf(hex(publicKey), env));
+    const projects = this.#limited.get(env) ?? [...new Set(limited())].toSorted(compareText);
+    this.#limited.set(env, projects);
+    return projects;
   }
 
   operator(key: string): OperatorRecord | null {

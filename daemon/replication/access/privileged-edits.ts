@@ -9,7 +9,13 @@ import type { Hash, ObjectId } from '../../../crdt/ids.ts';
 import { mayGrantPrivilege, privilegesOfPuts } from '../../../crdt/privileges/edits.ts';
 import type { DocState, Ready } from '../doc-state.ts';
 import { partitionValid } from './revoked-edits.ts';
-import { levelOf, levelPointer, permissionsLevel, privilegesLevel } from '../../../crdt/levels.ts';
+import {
+  levelOf,
+  levelPointer,
+  ownersLevel,
+  permissionsLevel,
+  privilegesLevel,
+} from '../../../crdt/levels.ts';
 import { rulesIn } from '../../../crdt/privileges/host-paths.ts';
 import type { Rules } from '../../../crdt/privileges/privilege.ts';
 import { ProjectScope } from '../../../crdt/privileges/project-scope.ts';
@@ -32,7 +38,8 @@ export function withoutForbidden(
   ready: readonly Ready[],
   rules: PrivilegeRules,
 ): readonly Ready[] {
-  const isChecked = levelOf(state.document.leaf('settings', levelPointer)) >= privilegesLevel;
+  const level = levelOf(state.document.leaf('settings', levelPointer));
+  const [isChecked, checksOwners] = [level >= privilegesLevel, level >= ownersLevel];
   const approved = new Set(partitionValid(ready, (one) => rules.isAdmin(one)).kept);
   const isAllowed = (edit: Ready): boolean => {
     const parked = state.parked.get(edit.hash);
@@ -46,7 +53,9 @@ export function withoutForbidden(
     const puts = putsOf(state, edit.change);
     const privileges = [
       ...privilegesOfPuts(puts, before, sharedRules(state.document, before)),
-      ...(projects.length === 0 ? [] : new ProjectScope(projects, before).violations(puts)),
+      ...(projects.length === 0
+        ? []
+        : new ProjectScope(projects, before, { checksOwners }).violations(puts)),
     ];
     if (privileges.length === 0) return true;
     parked.forbiddenFor = String(projects);

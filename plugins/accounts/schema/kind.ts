@@ -4,6 +4,7 @@ import type { Kind, Named, ObjectSpec } from '../../../crdt/kinds/field.ts';
 import { flag, isTexts, nameOf, oneLeaf } from '../../../crdt/kinds/forms.ts';
 import type { Grant } from '../../../crdt/privileges/privilege.ts';
 import { formatKey, keysMax, parseKeys, storedKeys } from './keys.ts';
+import { named } from '../../../crdt/privileges/references.ts';
 
 export interface Account extends Named {
   /** Omitted if the account is on all hosts of the environment. */
@@ -72,6 +73,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
       example: 'web',
       form: nameOf('role'),
       change: 'nothing',
+      refersTo: named('role'),
       // The grants of the other fields name the role.
       privilege: () => [],
     },
@@ -84,6 +86,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
       form: flag,
       default: false,
       change: 'nothing',
+      refersTo: 'none',
       privilege: (hasSudo: boolean, account: AccountSpec) =>
         hasSudo ? [grantOf(account, 'can use sudo')] : [],
     },
@@ -97,6 +100,7 @@ export const accountKind: Kind<Account, AccountSpec, 'accounts'> = {
       form: keys,
       default: [],
       change: 'nothing',
+      refersTo: 'none',
       // The empty line stands for the user, which is created even without keys.
       privilege: (lines: readonly string[], account: AccountSpec) =>
         ['', ...lines].map((line) => grantOf(account, 'can log in with SSH', line)),

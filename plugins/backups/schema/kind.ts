@@ -4,6 +4,7 @@ import { secretNameError } from '../../../crdt/files/secrets.ts';
 import type { Kind, Named, ObjectSpec } from '../../../crdt/kinds/field.ts';
 import { checkedText, flag } from '../../../crdt/kinds/forms.ts';
 import { hostKeyError, locationError, parseLocation } from './location.ts';
+import { named } from '../../../crdt/privileges/references.ts';
 
 export interface Repository extends Named {
   /** The location in restic's syntax. */
@@ -61,6 +62,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
       form: checkedText('a restic repository location', locationError),
       isRequired: true,
       change: 'nothing',
+      refersTo: 'none',
       privilege: grant('receives data from hosts'),
     },
     passwordSecret: {
@@ -71,6 +73,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
       form: secretName,
       isRequired: true,
       change: 'nothing',
+      refersTo: named('secret'),
       privilege: grant('uses secrets'),
     },
     credentialsSecret: {
@@ -81,6 +84,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
       example: 'backup-key',
       form: secretName,
       change: 'nothing',
+      refersTo: named('secret'),
       privilege: grant('uses secrets'),
     },
     hostKey: {
@@ -91,6 +95,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
       example: 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8g',
       form: checkedText('an SSH public key', hostKeyError),
       change: 'nothing',
+      refersTo: 'none',
       privilege: (detail: string) => [{ what: 'trusts an SSH host key', detail }],
     },
     hasCluster: {
@@ -102,6 +107,7 @@ export const repositoryKind: Kind<Repository, RepositorySpec, 'repositories'> = 
       form: flag,
       default: false,
       change: 'nothing',
+      refersTo: 'none',
       privilege: (isOn: boolean) => (isOn ? [{ what: 'receives the cluster backup' }] : []),
     },
   },

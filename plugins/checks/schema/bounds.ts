@@ -38,7 +38,7 @@ const age = time({ minMs: 0, maxMs: 3_650 * dayMs });
 
 function part(form: Form<number>, example: string, about: string): Part<number> {
   // The grant of `onFailure` covers the limits.
-  return { about, example, form, privilege: () => [] };
+  return { about, example, form, refersTo: 'none', privilege: () => [] };
 }
 
 export const quantities = {

@@ -17,6 +17,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { Grant } from '../../../crdt/privileges/privilege.ts';
 import { readSchedule } from '../../../crdt/schedule/schedule.ts';
 import { boundsForm, dayMs, type Bounds } from './bounds.ts';
+import { named } from '../../../crdt/privileges/references.ts';
 
 export interface CheckFields {
   readonly command?: readonly string[];
@@ -144,7 +145,15 @@ function field<Value>(
   example: string,
 ): Omit<Field<Value>, 'about'> {
   const privilege = form.parts === undefined ? () => [] : 'parts';
-  return { title, example, form, promotion: 'stays', change: 'nothing', privilege };
+  return {
+    title,
+    example,
+    form,
+    promotion: 'stays',
+    change: 'nothing',
+    refersTo: 'none',
+    privilege,
+  };
 }
 
 export const checkKind: Kind<Named & CheckFields, CheckSpec, 'checks'> = {
@@ -186,6 +195,7 @@ export const checkKind: Kind<Named & CheckFields, CheckSpec, 'checks'> = {
     },
     service: {
       ...field('service', nameOf('service'), 'shop'),
+      refersTo: named('service'),
       about: 'The service whose output `log` searches.',
     },
     logSource: {
@@ -213,6 +223,7 @@ export const checkKind: Kind<Named & CheckFields, CheckSpec, 'checks'> = {
     },
     role: {
       ...field('role', nameOf('role'), 'web'),
+      refersTo: named('role'),
       about: 'Limits the check to the hosts with this role.',
     },
     where: {

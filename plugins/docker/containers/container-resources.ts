@@ -2,7 +2,7 @@
  * Prepares the resources that a container needs besides the Trellis bridge network: storage directories, image volumes,
  * deployed files and project networks. Does nothing for a container that uses none of them.
  */
-import type { DesiredInstance, DesiredMount, DesiredView } from '../../api.ts';
+import type { DesiredInstance, DesiredMount, DesiredView, ServiceProject } from '../../api.ts';
 import { DeployedFiles } from '../volumes/deployed-files.ts';
 import { MountedFiles } from '../volumes/mounted-files.ts';
 import {
@@ -12,6 +12,7 @@ import {
   missingResourceError,
   provideTodo,
 } from './host-resources.ts';
+import { NestedMounts } from './nested-mounts.ts';
 import type { HostsFiles } from '../network/hosts-files.ts';
 import type { Images } from '../images/images.ts';
 import { NetworkVolumes } from '../volumes/network-volumes.ts';
@@ -38,6 +39,7 @@ export class ContainerResources {
   readonly networkVolumes: NetworkVolumes;
   readonly #parts: Parts;
   readonly #storage: StorageParts;
+  readonly #nested: NestedMounts;
   /** In the order of their mounts. */
   readonly #sources: readonly MountSource[];
   /**
@@ -53,6 +55,7 @@ export class ContainerResources {
     this.files = new MountedFiles(parts.context);
     this.networkVolumes = new NetworkVolumes({ ...parts, deployed: this.deployed });
     this.#storage = new StorageParts({ ...parts, deployed: this.deployed });
+    this.#nested = new NestedMounts(parts.engine);
     this.#sources = [this.deployed, this.#storage, this.files];
   }
 
@@ -61,6 +64,7 @@ export class ContainerResources {
     this.networks.follow(desired);
     this.networkVolumes.hostName = desired.hostName;
     this.#storage.follow(desired.storage ?? [], desired.instances);
+    this.#nested.follow(desired.instances);
   }
 
   /** Returns the instance with its complete mount list, including image volumes kept in storage and deployed files. */
@@ -80,14 +84,15 @@ export class ContainerResources {
 
   /** Prepares mounts and networks right before each start, when the instance's storage is available on this host. */
   async prepare(instance: DesiredInstance): Promise<void> {
+    const project = this.#parts.context.projectOf?.(instance.service) ?? null;
     const [mounts] = await Promise.all([
-      this.#prepareParts(instance),
+      this.#prepareParts(instance, project),
       this.networks.ensure(instance),
     ]);
     const allowed = this.#parts.context.allowedPaths?.();
     const own = hostMounts(instance.settings);
     const detour =
-      (await findUnsafeLink([...(instance.mounts ?? []), ...own], allowed)) ??
+      (await findUnsafeLink([...(instance.mounts ?? []), ...own], allowed, project?.name)) ??
       (await findExposedPool(own, allowed));
     if (detour !== null) throw conflict(`${this.networks.hostName} ${detour}`, provideTodo);
     const { exclusive } = instance;
@@ -107,13 +112,22 @@ export class ContainerResources {
   }
 
   /** Prepares and returns all mounts, except host paths that the service mounts explicitly. */
-  async #prepareParts(instance: DesiredInstance): Promise<readonly DesiredMount[]> {
+  async #prepareParts(
+    instance: DesiredInstance,
+    project: ServiceProject | null,
+  ): Promise<readonly DesiredMount[]> {
     const imageId = (): Promise<string> => this.#parts.images.pulls.resolve(instance);
     if (!this.#hasManagedMounts(instance)) return [];
     const known = this.#complete.get(instance.instance);
     const complete =
       known?.spec === instance.spec ? known : await this.complete(instance, await imageId());
     const { mounts = [] } = complete;
+    const nested = project?.mayNestMounts === false ? await this.#nested.admit(complete) : null;
+    if (nested !== null)
+      throw conflict(
+        `${this.networks.hostName} ${nested}`,
+        `it starts when that container has stopped; if it does not stop, run \`trellis project stop ${project?.name}\` before you change the mounts`,
+      );
     // Configuration files come first, because they are quick to write and initializing a storage is not.
     for (const source of this.#sources.toReversed())
       await source.beforeStart?.({ ...instance, mounts }, imageId);

@@ -100,30 +100,23 @@ export function missingDevice(
 }
 
 /**
- * Checks whether a mount's source resolves to a system path through a symbolic link, and returns the problem or null. A
- * container could plant such a link in its storage, so that the next container gets host access that only an admin may
- * grant.
+ * Checks whether a mount's source leads elsewhere through a symbolic link, and returns the problem or null. A container
+ * could plant such a link in its storage, so that the next container gets the files of the host or of another project.
  */
 export async function findUnsafeLink(
   mounts: readonly DesiredMount[],
   allowed?: readonly string[],
+  project?: string,
 ): Promise<string | null> {
   for (const { source, part } of mounts) {
     if (isSystemPath(source)) continue;
     const real = await resolveLinks(source);
-    // Any operator can mount a part of a storage, even of one that is outside the allowed directories.
-    const root = part?.storage;
-    const leavesStorage =
-      root !== undefined &&
-      allowed !== undefined &&
-      !isAtOrBelow(real, await resolveLinks(root)) &&
-      !isAllowedPath(real, allowed);
-    if (
-      leavesStorage ||
-      isSystemPath(real) ||
-      (await escapesThroughLink(source, resolveLinks, allowed))
-    )
-      return `refuses to mount ${source}: it resolves to ${real}, which belongs to the system or is outside paths.allow`;
+    const refusal = `refuses to mount ${source}: it resolves to ${real}, which`;
+    if (isSystemPath(real)) return `${refusal} belongs to the system`;
+    if (part && allowed && !isAtOrBelow(real, await resolveLinks(part.storage)))
+      return `${refusal} is outside its storage`;
+    if (await escapesThroughLink(source, resolveLinks, allowed, project))
+      return `${refusal} belongs to the system or another project, or is outside paths.allow`;
   }
   return null;
 }

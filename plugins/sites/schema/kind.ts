@@ -31,6 +31,7 @@ import {
 } from '../../../crdt/kinds/forms.ts';
 import { listForm, networksForm } from '../../../crdt/kinds/lists.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
+import { named, references } from '../../../crdt/privileges/references.ts';
 
 export interface SiteSpec
   extends
@@ -118,8 +119,8 @@ function readHeaderName(text: string): string | null {
   return /^[\w-]{1,64}$/.test(text) && !isFraming ? text : null;
 }
 
-/** A field that changes no container, and that any operator may set. */
-const routingOnly = { change: 'nothing', privilege: 'none' } as const;
+/** A field that changes no container, and that any operator may set. A field that names something overrides `refersTo`. */
+const routingOnly = { change: 'nothing', refersTo: 'none', privilege: 'none' } as const;
 
 export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   section: 'sites',
@@ -129,6 +130,11 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   countMax: 1_000,
   level: sitesLevel,
   readName: readSiteName,
+  nameRefersTo: (name) => {
+    const place = placeOfSite(name);
+    // A path that an admin has set up does not give the project the rest of its domain.
+    return [place.kind === 'tcp' ? ['port', String(place.port)] : ['domain', name]];
+  },
   otherNames: {
     alias: 'aliases',
     auth: 'basicAuth',
@@ -151,6 +157,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       form: nameOf('service'),
       isRequired: true,
       ...routingOnly,
+      refersTo: named('service'),
     },
     port: {
       title: 'port',
@@ -169,6 +176,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'edge',
       form: nameOf('role'),
       ...routingOnly,
+      refersTo: named('role'),
     },
     tls: {
       title: 'certificate',
@@ -178,6 +186,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: "'off'",
       form: tls,
       ...routingOnly,
+      refersTo: (text) => references('certificate', ['acme', 'off'].includes(text) ? null : text),
     },
     aliases: {
       title: 'aliases',
@@ -186,6 +195,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: '[www.example.com]',
       form: listForm({ words: 'a domain', countMax: aliasesMax, read: readAlias }),
       ...routingOnly,
+      refersTo: named('domain'),
     },
     allow: {
       title: 'allowed networks',
@@ -265,6 +275,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       form: forwardAuth,
       level: 8,
       ...routingOnly,
+      refersTo: (text) => references('service', parseAuthUrl(text)?.service),
     },
     authHeaders: {
       title: 'identity headers',
@@ -305,6 +316,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       form: include,
       change: 'nothing',
       isFreeText: true,
+      refersTo: 'none',
       privilege: (detail: string) => [
         { what: 'adds configuration to haproxy, which reads files as root', detail },
       ],

@@ -145,7 +145,7 @@ function GrantDialog(props: ProjectProps) {
       <SelectField
         label="Kind"
         value={kind}
-        choices={['domain', 'port', 'network', 'image', 'secret']}
+        choices={['domain', 'port', 'network', 'image', 'secret', 'service']}
       />
       <Field label="Name or number" text={name} />
     </ActionForm>

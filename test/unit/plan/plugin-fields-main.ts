@@ -13,6 +13,7 @@ const field: PluginField<string> = {
   form: checkedText('a team', (text) => (text === 'nobody' ? 'must be a team' : null)),
   level: 8,
   promotion: 'travels',
+  refersTo: 'none',
   privilege: (item: string) => [{ what: 'pages a team', item }],
 };
 const fields = {

@@ -29,7 +29,8 @@ test.each([
   ['/srv/app/photos', { '/srv/app/photos': '/mnt/photos' }, false],
   ['/data/db', { '/data': '/var/data', '/data/db': '/var/data/db' }, false],
   ['/srv/trellis/a/x', { '/srv/trellis/a/x': '/mnt/pool' }, true],
-  ['/srv/trellis/a/x', { '/srv/trellis/a/x': '/srv/trellis/b' }, false],
+  ['/srv/trellis/a/x', { '/srv/trellis/a/x': '/srv/trellis/b' }, true],
+  ['/srv/trellis/a/x', { '/srv/trellis/a/x': '/srv/trellis/a/y' }, false],
   ['/srv/trellis/a/x', { '/srv/trellis/a': '/mnt/a', '/srv/trellis/a/x': '/mnt/a/x' }, false],
   ['/srv/app/x', { '/srv/app/x': '/home/ann/bin' }, true],
   ['/var/lib/app/db', {}, false],
@@ -72,15 +73,25 @@ test('does not mount an iSCSI volume through a link to a system directory', asyn
   );
 });
 
-test("does not mount a link in an admin's storage unless it leads to an allowed directory", async () => {
+test('does not mount a link that leaves its storage, even for an allowed directory', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-storage-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   symlinkSync('/mnt', join(dir, 'link'));
   const part = { storage: dir, begin: 'nothing' } as const;
   const mounts = [{ part, source: join(dir, 'link/pool'), target: '/x', isReadOnly: false }];
-  expect(await findUnsafeLink(mounts, [])).toContain('outside paths.allow');
+  expect(await findUnsafeLink(mounts, [])).toContain('outside its storage');
   expect(await findUnsafeLink(mounts, linkTargets({ needs: 7 }))).toBeNull();
-  expect(await findUnsafeLink(mounts, ['/mnt/pool'])).toBeNull();
+  expect(await findUnsafeLink(mounts, ['/mnt/pool'])).toContain('outside its storage');
+});
+
+test.each([
+  ['/srv/trellis/shop/volumes/x', 'shop', false],
+  ['/srv/trellis/blog/volumes/x', 'shop', true],
+  ['/srv/trellis/shop/volumes/x', undefined, true],
+  ['/srv/apps/other', 'shop', false],
+])('follows a link from an allowed directory to %s for project %s: %s', async (to, project, is) => {
+  const resolve = (path: string) => Promise.resolve(path === '/srv/apps/shop/x' ? to : path);
+  expect(await escapesThroughLink('/srv/apps/shop/x', resolve, ['/srv/apps'], project)).toBe(is);
 });
 
 test('creates nothing through a link in a storage', async () => {

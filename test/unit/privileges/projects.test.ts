@@ -47,7 +47,7 @@ test.each<[string, LeafPut[]]>([
   ['change secret blog.key', object('f', 'secret', 'blog.key', 'shop')],
   ['change role web', object('f', 'role', 'web', 'shop')],
   [
-    'use host path /srv/trellis/blog',
+    'use storage path /srv/trellis/blog',
     object('f', 'storage', 'shop', 'shop', { '/path': '/srv/trellis/blog' }),
   ],
   ['use host path /srv/trellis/blog', own({ '/hostPaths/~1x': '/srv/trellis/blog:ro' })],
