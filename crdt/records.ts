@@ -76,6 +76,8 @@ export const operatorSchema = z.looseObject({
   isInvitation: z.boolean().optional(),
   /** Marks a key that is derived from a token; see `trust/access-tokens.ts`. */
   isToken: z.boolean().optional().catch(undefined),
+  /** Marks a token with which hosts log in the members of this group of an OpenID Connect issuer. Needs level 9. */
+  group: z.string().max(200).optional().catch(undefined),
   /** When the invitation or token expires. */
   expiresAt: wallMs.optional(),
   /**
@@ -103,6 +105,12 @@ export const loginSchema = z.looseObject({
   operator: key,
   loginKey: key,
   expiresAt: wallMs,
+  /** The person who has logged in, if the operator stands for a group. */
+  person: z
+    .string()
+    .regex(/^\P{C}{1,100}$/u)
+    .optional()
+    .catch(undefined),
 });
 
 /**

@@ -488,6 +488,7 @@ export class Daemon implements Lifecycle, MachineControl {
         advertise: this.#settings.advertise,
         life: () => this.#life,
         audit: () => this.#state.audit,
+        tokens: this.#tokens,
       }),
     });
     return new Bus({

@@ -148,6 +148,7 @@ export const errorTable = {
     http: 401,
     text: 'this login link is not valid: {reason}; create a new one with `trellis ui`, or log in with your passphrase',
   },
+  SIGN_ON_REFUSED: { exit: 3, http: 401, text: 'single sign-on failed: {reason}' },
   LOGIN_THROTTLED: { exit: 3, http: 429, text: 'too many failed logins; try again in {seconds} s' },
   PASSPHRASE_WEAK: {
     exit: 2,

@@ -91,6 +91,8 @@ export interface EditHistoryReader {
   /** Looks up an edit by hash. Returns null if this host does not have it, or no longer has it. */
   edit(hash: Hash): PastEdit | null;
   operatorOf(edit: PastEdit): string;
+  /** Whether the author logged in through single sign-on, and therefore cannot approve anything. */
+  isBySignOn(edit: PastEdit): boolean;
   /**
    * Lists the fields that an edit set, with their new values. This is faster than `changes`, which also looks up
    * previous values.
@@ -144,6 +146,8 @@ export interface EditSession {
   readonly id: SessionId;
   readonly operator: string;
   readonly expiresAtWallMs: number;
+  /** The name of the group's operator, if a person has logged in through single sign-on. `operator` then names both. */
+  readonly account?: string;
 }
 
 export interface CommittedPlan extends Planned {

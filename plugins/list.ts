@@ -29,6 +29,7 @@ export const plugins: readonly string[] = [
   'upgrade', // Rolling upgrades of Trellis itself
   'permissions', // What operators may use: host directories, and the limits of projects
   'tokens', // Access tokens for CI jobs and automatic deployments
+  'oidc', // Single sign-on with OpenID Connect
   'deployments', // Findings about held and unstable deployments
   'git', // Deployment from Git repositories
   'updates', // Checks for new images, and automatic updates

@@ -82,10 +82,20 @@ const heartbeatOptIn = /;\s*beat=yes\b/;
 const displayRoute = 'POST /api/v1/cluster/live';
 
 /** The operations that need no token: those that log in, and the report that a quarantined machine signs. */
-const openOperations = ['operator/login', 'operator/enter', 'operator/redeem', 'machine/report'];
-/** The operations that other clusters call without a token. A download takes many calls, so they limit only failures. */
-const linkOperations = ['link/identify', 'link/read'];
-const tokenless = [...openOperations, ...linkOperations];
+const openOperations = [
+  'operator/login',
+  'operator/enter',
+  'operator/redeem',
+  'oidc/start',
+  'oidc/finish',
+  'machine/report',
+];
+/**
+ * The operations without a token that do not count as logins. Other clusters make many calls for one download, and only
+ * their failures are limited. The login form asks what it should offer.
+ */
+const unlimitedOperations = ['link/identify', 'link/read', 'oidc/offer'];
+const tokenless = [...openOperations, ...unlimitedOperations];
 
 /** The routes that only pass calls to the bus, which authorizes each for the environment that it names. */
 const operationRoutes: ReadonlySet<unknown> = new Set([
@@ -146,7 +156,7 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
   };
   for (const name of tokenless) {
     const [group = '', command = ''] = name.split('/');
-    const rules = linkOperations.includes(name) ? { bodyLimit: joinBodyBytesMax } : login;
+    const rules = unlimitedOperations.includes(name) ? { bodyLimit: joinBodyBytesMax } : login;
     app.post(`/api/v1/${name}`, rules, (request, reply) =>
       runOperation(options, request, reply, { group, command }),
     );

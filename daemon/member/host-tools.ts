@@ -8,6 +8,8 @@ import { measureData } from '../projects/measure-data.ts';
 import { freeBytes } from '../load/free-bytes.ts';
 import type { MemberLifecycle } from './lifecycle.ts';
 import type { AuditLog } from '../operations/audit/audit-log.ts';
+import type { TokenIssuer } from '../operations/operators/logins.ts';
+import { describeLogin } from '../operations/operators/operator.ts';
 import type { HostTools } from '../operations/tools.ts';
 import { installCommand } from '../../plugins/shared/packages.ts';
 import { tryProgram } from '../../plugins/shared/try-program.ts';
@@ -24,6 +26,7 @@ export function createHostTools(options: {
   readonly advertise: string | null;
   life(): MemberLifecycle | null;
   audit(): AuditLog;
+  readonly tokens: TokenIssuer;
 }): HostTools {
   const workload = (): MemberLifecycle['workload'] => {
     const life = options.life();
@@ -37,6 +40,12 @@ export function createHostTools(options: {
       const life = options.life();
       if (life === null) throw new ClusterError('NOT_INITIALISED');
       await life.member.removeMember(session, target.node, reason, lost);
+    },
+    logInPerson: (token, group, person) => {
+      const life = options.life();
+      if (life === null) throw new ClusterError('NOT_INITIALISED');
+      const session = life.member.tokens.sessionOfPerson(token, group, person);
+      return { ...describeLogin(session), token: options.tokens.issue(session) };
     },
     rescanInventory: async () => workload().rescan(),
     missingParts: (paths) => (isInContainer() ? null : paths.filter((path) => !existsSync(path))),

@@ -439,6 +439,7 @@ async function dispatch(
 function auditedOperator(call: Call, caller: Caller, answer: unknown): string | null {
   const payload = answer === undefined && caller.via === 'socket' ? call.params : answer;
   const { operator } = (payload ?? {}) as { operator?: unknown };
+  if (payload === answer && typeof operator === 'string') return operator;
   return nameSchema.safeParse(operator).data ?? null;
 }
 

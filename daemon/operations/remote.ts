@@ -9,6 +9,7 @@
  * reports that the operation is reading them, so an earlier rejection still reaches the caller as an error. The target
  * never has the session's private key, so it cannot edit or sign anything in the operator's name.
  */
+import { signerName } from '../replication/access/session-entry.ts';
 import { decode, encode } from '../../crdt/codec.ts';
 import { hex, type HostId, type NodeId, type SessionId } from '../../crdt/ids.ts';
 import {
@@ -281,7 +282,8 @@ export class CallGuard {
     const { expiresAtWallMs } = session;
     if (expiresAtWallMs <= clock.wallMs())
       throw this.#refused('its login session has expired', 'log in again');
-    return { id: session.id, operator: operator.name, expiresAtWallMs };
+    const account = operator.group !== undefined && { account: operator.name };
+    return { id: session.id, operator: signerName(operator, session), expiresAtWallMs, ...account };
   }
 
   #assertFresh(record: CallRecord): void {

@@ -11,6 +11,7 @@ import type { PluginKey } from '../../plugins/api.ts';
 import type { MachineControl } from '../member/machine-control.ts';
 import type { DataSize } from '../projects/deployment-answers.ts';
 import type { DeploymentLogs } from '../projects/deployment-log.ts';
+import type { LoginAnswer } from './operators/operator-answers.ts';
 import type { DataLoss } from '../../crdt/records.ts';
 
 export interface HostTools {
@@ -27,6 +28,8 @@ export interface HostTools {
     reason: string,
     lost?: DataLoss,
   ): Promise<void>;
+  /** Logs in a member of a group with the group's token, and issues a bearer token. Fails with TOKEN_REFUSED. */
+  logInPerson(token: string, group: string, person: string): LoginAnswer;
   /** Rescans this host's inventory now and publishes it. Fails with PLUGIN_FAILED. */
   rescanInventory(): Promise<InventoryFact>;
   /**

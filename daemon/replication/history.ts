@@ -11,6 +11,7 @@ import { objectKinds, objectsOf } from '../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { ConflictEntry, DocName } from '../node-api.ts';
+import { signerName } from './access/session-entry.ts';
 import type { Replica } from './replica.ts';
 
 export function listConflicts(
@@ -105,7 +106,9 @@ export function createdTogether(
 }
 
 export function operatorOf({ roster }: Pick<Replica, 'roster'>, session: SessionId): string {
-  return roster.operatorByKey(roster.session(session)?.operatorKey ?? '')?.name ?? 'unknown';
+  const entry = roster.session(session);
+  const record = entry && roster.operatorByKey(entry.operatorKey);
+  return record ? signerName(record, entry) : 'unknown';
 }
 
 function subjectOf(

@@ -4,6 +4,7 @@
  * Each write names the writes that it replaced, so the "before" value is the one that the author saw, regardless of
  * concurrent edits. Each query covers one edit and is fast; callers with many queries should yield between them.
  */
+import { isSignOnSession } from './access/permissions.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { winningOp, type LeafRef } from '../../crdt/document/document.ts';
 import type { Hash } from '../../crdt/ids.ts';
@@ -46,6 +47,10 @@ export class PastEdits implements EditHistoryReader {
   edit(hash: Hash): PastEdit | null {
     const entry = this.#replica.documents.entryByHash(hash);
     return entry !== null && this.#docs().includes(entry.doc) ? entry : null;
+  }
+
+  isBySignOn({ session }: PastEdit): boolean {
+    return isSignOnSession(this.#replica.roster, session);
   }
 
   operatorOf({ session }: PastEdit): string {

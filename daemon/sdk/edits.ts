@@ -23,6 +23,7 @@ export {
 export { objectIds } from '../operations/object-ids.ts';
 export { approvalSetting } from '../operations/planning/approval-setting.ts';
 export {
+  approverOf,
   isApprovalOn,
   needsApproval,
   reportBypass,

@@ -1,6 +1,8 @@
 /** The web UI's typed calls, live data, routes and formatters. */
 export type { Params } from '../ui/client/api.ts';
 export { call, type Answer, type Operation } from '../ui/data/api.ts';
+export { page as basePath } from '../ui/data/base-path.ts';
+export { begin } from '../ui/data/session.ts';
 export { base64, fromBase64, save } from '../ui/data/bytes.ts';
 export { nowMs } from '../ui/data/clock.ts';
 export { discard, draft } from '../ui/data/drafts.ts';

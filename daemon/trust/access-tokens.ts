@@ -6,7 +6,9 @@ import { hex, type ClusterId, type SessionId } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
 import type { EditSession } from '../node-api.ts';
-import type { Clock } from '../ports.ts';
+import type { OperatorRecord } from '../../crdt/records.ts';
+import type { Clock, KeyPair } from '../ports.ts';
+import { signerName } from '../replication/access/session-entry.ts';
 import { createLogin, type Logins } from './login.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { parseToken } from './token-text.ts';
@@ -28,12 +30,10 @@ export class AccessTokens {
 
   /** Throws TOKEN_REFUSED. */
   sessionOf(token: string): EditSession {
-    const { seed } = parseToken(token) ?? refuse('it is incomplete or mistyped');
-    const operatorKeys = systemCrypto.keyPair(seed);
+    const { record, operatorKeys } = this.#operatorOf(token);
+    if (record.group !== undefined)
+      refuse('it belongs to a group, whose members log in through the issuer');
     const key = hex(operatorKeys.publicKey);
-    if (this.#roster.isRemoved('operator', key) !== null) refuse('it was revoked');
-    const record = this.#roster.operators().find(({ publicKey }) => hex(publicKey) === key);
-    if (record?.isToken !== true) refuse('this cluster does not know it');
     const [nowWallMs, { name: operator, expiresAt = Infinity }] = [this.#clock.wallMs(), record];
     if (expiresAt <= nowWallMs)
       refuse(`${operator} expired at ${new Date(expiresAt).toISOString()}`);
@@ -45,6 +45,30 @@ export class AccessTokens {
     const session = this.#logins.begin(login, false);
     this.#sessions.set(key, session.id);
     return session;
+  }
+
+  /** Logs in a person for whom the issuer has vouched, with the token of their group. Throws TOKEN_REFUSED. */
+  sessionOfPerson(token: string, group: string, person: string): EditSession {
+    const { record, operatorKeys } = this.#operatorOf(token);
+    if (record.group !== group) refuse(`it does not belong to the group ${group}`);
+    const login = createLogin({
+      clusterId: record.clusterId as ClusterId,
+      operator: signerName(record, { person }),
+      operatorKeys,
+      nowWallMs: this.#clock.wallMs(),
+      person,
+    });
+    return this.#logins.begin({ ...login, account: record.name }, false);
+  }
+
+  #operatorOf(token: string): { readonly record: OperatorRecord; readonly operatorKeys: KeyPair } {
+    const { seed } = parseToken(token) ?? refuse('it is incomplete or mistyped');
+    const operatorKeys = systemCrypto.keyPair(seed);
+    const key = hex(operatorKeys.publicKey);
+    if (this.#roster.isRemoved('operator', key) !== null) refuse('it was revoked');
+    const record = this.#roster.operators().find(({ publicKey }) => hex(publicKey) === key);
+    if (record?.isToken !== true) refuse('this cluster does not know it');
+    return { record, operatorKeys };
   }
 }
 

@@ -36,7 +36,7 @@ export interface ClusterOptions {
 export interface RestoredOperators {
   readonly operators: readonly Pick<
     OperatorRecord,
-    'name' | 'publicKey' | 'rights' | 'sealed' | 'totp' | 'isToken' | 'expiresAt'
+    'name' | 'publicKey' | 'rights' | 'sealed' | 'totp' | 'isToken' | 'expiresAt' | 'group'
   >[];
   /** The private key of the one who becomes the first operator, or null to create a new first operator. */
   readonly seed: Uint8Array | null;

@@ -25,6 +25,8 @@ const loginFilesMax = 100;
  * expires.
  */
 export interface Login {
+  /** See `EditSession`. Such a login is never stored. */
+  readonly account?: string;
   readonly operator: string;
   readonly operatorKey: Uint8Array;
   readonly seed: Uint8Array;

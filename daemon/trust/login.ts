@@ -42,6 +42,8 @@ export function createLogin(options: {
   readonly nowWallMs: number;
   /** The lifetime of the login. `loginMsMax` is both the default and the maximum. */
   readonly forMs?: number;
+  /** Set if the operator stands for a group, of which this person is a member. */
+  readonly person?: string;
 }): Login {
   const seed = systemRandom.bytes(32);
   const expiresAt = options.nowWallMs + Math.min(options.forMs ?? loginMsMax, loginMsMax);
@@ -53,6 +55,7 @@ export function createLogin(options: {
       operator: options.operatorKeys.publicKey,
       loginKey: systemCrypto.keyPair(seed).publicKey,
       expiresAt,
+      ...(options.person !== undefined && { person: options.person }),
     },
     (bytes) => options.operatorKeys.sign(bytes),
   );
@@ -127,6 +130,7 @@ export class SessionKeyring {
       id: sessionIdOf(keys.publicKey),
       operator: login.operator,
       expiresAtWallMs: login.expiresAtWallMs,
+      ...(login.account !== undefined && { account: login.account }),
     };
     this.#held.set(session.id, { session, keys, isKept, isBeside });
     return { session, record };

@@ -43,6 +43,8 @@ export interface Page {
 export interface PluginPage extends Page {
   /** Imports the page when it is first opened. */
   readonly load: Loader<Partial<ProjectProps>>;
+  /** Adds another way to log in. */
+  readonly inLoginForm?: Loader<object>;
   readonly inProject?: Partial<Record<ProjectTab, Loader<ProjectProps>>>;
 }
 

@@ -4,7 +4,7 @@ import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { nameSchema, operatorSchema } from '../../crdt/records.ts';
 
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
-const { publicKey, rights, sealed, totp, isToken, expiresAt } = operatorSchema.shape;
+const { publicKey, rights, sealed, totp, isToken, expiresAt, group } = operatorSchema.shape;
 
 export const operatorKeySchema = z.object({ name: nameSchema, publicKey, sealed });
 
@@ -21,7 +21,7 @@ export const contentsSchema = z.object({
   createdMs: z.int(),
   /** The fields of each object, followed by those of the settings. They are JSON, which keeps the order of keys. */
   fields: z.string().array(),
-  operators: operatorKeySchema.extend({ rights, totp, isToken, expiresAt }).array(),
+  operators: operatorKeySchema.extend({ rights, totp, isToken, expiresAt, group }).array(),
   totpRequirement: z.string().max(20).optional(),
   hosts: hostSchema.array(),
   secrets: z

@@ -70,13 +70,23 @@ export async function createBackup(
     createdMs: clock.wallMs(),
     fields: fieldsOf(node.reader(envDoc(node)), images),
     totpRequirement: totpRequirement(node.reader('cluster')),
-    operators: roster.operators().map(({ name, publicKey, sealed, totp, isToken, expiresAt }) => {
-      const rights = roster
-        .rightsOf(hex(publicKey))
-        .map(({ env, ...right }) => (env === null ? right : { ...right, env }));
-      if (isToken) return { name, publicKey, rights, isToken, ...(expiresAt && { expiresAt }) };
-      return { name, publicKey, sealed, rights, ...(totp && { totp }) };
-    }),
+    operators: roster
+      .operators()
+      .map(({ name, publicKey, sealed, totp, isToken, expiresAt, group }) => {
+        const rights = roster
+          .rightsOf(hex(publicKey))
+          .map(({ env, ...right }) => (env === null ? right : { ...right, env }));
+        if (isToken)
+          return {
+            name,
+            publicKey,
+            rights,
+            isToken,
+            ...(expiresAt && { expiresAt }),
+            ...(group && { group }),
+          };
+        return { name, publicKey, sealed, rights, ...(totp && { totp }) };
+      }),
     hosts: [...envMembers(node), ...awaitedHosts(node)]
       .filter(({ meta }) => !isHeld(meta))
       .map(({ name, roles, meta }) => ({ name, roles: [...roles], meta })),

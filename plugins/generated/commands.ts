@@ -27,6 +27,7 @@ import clusterBackup from '../cluster-backup/commands.ts';
 import upgrade from '../upgrade/commands.ts';
 import permissions from '../permissions/commands.ts';
 import tokens from '../tokens/commands.ts';
+import oidc from '../oidc/commands.ts';
 import git from '../git/commands.ts';
 import updates from '../updates/commands.ts';
 import adopt from '../adopt/commands.ts';
@@ -63,6 +64,7 @@ export const pluginCommands = [
   upgrade,
   permissions,
   tokens,
+  oidc,
   git,
   updates,
   adopt,

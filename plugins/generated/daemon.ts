@@ -28,6 +28,7 @@ import clusterBackup from '../cluster-backup/daemon.ts';
 import upgrade from '../upgrade/daemon.ts';
 import permissions from '../permissions/daemon.ts';
 import tokens from '../tokens/daemon.ts';
+import oidc from '../oidc/daemon.ts';
 import git from '../git/daemon.ts';
 import updates from '../updates/daemon.ts';
 import adopt from '../adopt/daemon.ts';
@@ -64,6 +65,7 @@ export const daemonPlugins = [
   upgrade,
   permissions,
   tokens,
+  oidc,
   git,
   updates,
   adopt,
@@ -101,6 +103,7 @@ export const daemonPluginOwners = [
   'upgrade',
   'permissions',
   'tokens',
+  'oidc',
   'git',
   'updates',
   'adopt',

@@ -17,6 +17,7 @@ import metal from '../metal/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
 import permissions from '../permissions/schema.ts';
+import oidc from '../oidc/schema.ts';
 import git from '../git/schema.ts';
 import updates from '../updates/schema.ts';
 import variables from '../variables/schema.ts';
@@ -41,6 +42,7 @@ export const pluginSchemas = [
   clusterBackup,
   upgrade,
   permissions,
+  oidc,
   git,
   updates,
   variables,

@@ -19,6 +19,7 @@ import packages from '../packages/ui.ts';
 import links from '../links/ui.ts';
 import upgrade from '../upgrade/ui.ts';
 import tokens from '../tokens/ui.ts';
+import oidc from '../oidc/ui.ts';
 import git from '../git/ui.ts';
 import updates from '../updates/ui.ts';
 import adopt from '../adopt/ui.ts';
@@ -45,6 +46,7 @@ export const pluginPages = [
   links,
   upgrade,
   tokens,
+  oidc,
   git,
   updates,
   adopt,

@@ -69,7 +69,8 @@ export async function read(
   write?: (bytes: Uint8Array) => Promise<void> | void,
 ): Promise<string> {
   const { self: from, link } = endpoint;
-  const { operator, id: session } = sessionOf(context, `using link ${link.name}`);
+  const { id: session, ...signer } = sessionOf(context, `using link ${link.name}`);
+  const operator = signer.account ?? signer.operator;
   const authority = tools.authority();
   const { caCertificate } = openAs('authority', authority)!.record;
   const request = signRequest(

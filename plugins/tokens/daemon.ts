@@ -8,7 +8,7 @@ import { reasonOf } from '../../daemon/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { isoOf, regularMembers } from '../../daemon/sdk/cluster.ts';
-import { handle, notFound } from '../../daemon/sdk/operations.ts';
+import { handle, notFound, permissionList } from '../../daemon/sdk/operations.ts';
 import { hostFactOf } from '../../daemon/sdk/services.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { defineState, StateFile } from '../shared/state.ts';
@@ -34,7 +34,10 @@ export default definePlugin({
     handle(commands['token create'], async (context, { name, expiresMs, ...flags }) => {
       const node = nodeOf(context);
       const expiresAt = expiresMs && context.clock.wallMs() + expiresMs;
-      const token = await createToken(context, name, flags, expiresAt);
+      const token = await createToken(context, name, {
+        rights: permissionList(node, flags),
+        expiresAt,
+      });
       const addresses = regularMembers(node).flatMap((host) => {
         const { advertise, apiPort } = hostFactOf(node, host) ?? {};
         return advertise && apiPort ? addressPort(advertise, apiPort) : [];
@@ -81,7 +84,7 @@ export default definePlugin({
 function tokenRows(context: OperationContext): readonly TokenRow[] {
   const { node, roster } = localMember(context);
   const reports = node.allHosts().flatMap((host) => node.fact(usesTopic, host.node)?.value ?? []);
-  const tokens = roster.operators().filter(({ isToken }) => isToken);
+  const tokens = roster.operators().filter(({ isToken, group }) => isToken && group === undefined);
   return tokens
     .toSorted((a, b) => compareText(a.name, b.name))
     .map(({ name, publicKey, expiresAt }) => {

@@ -1,5 +1,5 @@
 /** Creates and revokes the operator records of tokens. */
-import { seal } from '../../crdt/records.ts';
+import { seal, type OperatorRecord } from '../../crdt/records.ts';
 import { ClusterError, refuse } from '../../daemon/errors.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
@@ -12,13 +12,7 @@ import {
   reportBypass,
 } from '../../daemon/sdk/edits.ts';
 import type { LocalMember } from '../../daemon/sdk/member.ts';
-import {
-  assertLevelEverywhere,
-  callOf,
-  isHome,
-  permissionList,
-  type PermissionFlags,
-} from '../../daemon/sdk/operations.ts';
+import { assertLevelEverywhere, callOf, isHome } from '../../daemon/sdk/operations.ts';
 import { newToken, parseToken } from '../../daemon/sdk/trust.ts';
 
 type Member = Pick<LocalMember, 'node' | 'roster' | 'sessions' | 'keep'>;
@@ -39,11 +33,16 @@ export function hasToken(context: OperationContext, name: string): boolean {
     .some((one) => one.isToken && one.name === name);
 }
 
+interface TokenTerms {
+  readonly rights: NonNullable<OperatorRecord['rights']>;
+  readonly expiresAt?: number | undefined;
+  readonly group?: string;
+}
+
 export async function createToken(
   context: OperationContext,
   name: string,
-  flags: PermissionFlags,
-  expiresAt?: number,
+  { rights, expiresAt, group }: TokenTerms,
 ): Promise<string> {
   const member = localMember(context);
   const { roster, node } = member;
@@ -53,7 +52,6 @@ export async function createToken(
       `a token or operator named ${name} already exists`,
       'choose another name, or remove it first',
     );
-  const rights = permissionList(node, flags);
   const { id: signedBy } = sessionOf(context, 'creating a token');
   const token = newToken(roster.authority()!.caCertificate);
   const { publicKey } = systemCrypto.keyPair(parseToken(token)!.seed);
@@ -69,10 +67,13 @@ export async function createToken(
     signedBy,
     isToken: true,
     ...(expiresAt && { expiresAt }),
+    ...(group !== undefined && { group }),
   } as const;
-  if (flags.projects?.length && isHome(nodeOf(context))) await createFirstRole(context);
+  const isLimited = rights.some(({ project }) => project !== undefined);
+  if (isLimited && isHome(nodeOf(context))) await createFirstRole(context);
   await member.keep(seal(record, (bytes) => member.sessions.sign(signedBy, bytes)));
-  if (flags.right !== 'viewer') reportBypass(context, `created the token ${name}`);
+  if (rights.some(({ right }) => right !== 'viewer'))
+    reportBypass(context, `created the token ${name}`);
   return token;
 }
 

@@ -14,12 +14,20 @@ import {
   type TypedCall,
   type TypedClient,
   makeClient,
+  permissionList,
 } from '../../daemon/sdk/operations.ts';
 import { hostFactOf } from '../../daemon/sdk/services.ts';
+import type { RosterAccess } from '../../daemon/sdk/trust.ts';
 import { secretSource } from '../api.ts';
 import { sendersOf } from '../notifications/service.ts';
-import { createToken, hasToken, members, revokeToken } from './records.ts';
+import { createToken, hasToken, localMember, members, revokeToken } from './records.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
+
+export { createToken, revokeToken };
+
+export function rosterOf(context: OperationContext): RosterAccess {
+  return localMember(context).roster;
+}
 
 /** Returns the projects of a node's environment that any token or operator is limited to. */
 export function limitedProjects(node: NodeApi): readonly string[] {
@@ -90,9 +98,7 @@ export async function setUpAutomation(
   if (!node.envView().secrets.has(secret) || !hasToken(context, name)) {
     if (hasToken(context, name)) await revokeToken(context, name);
     secrets[secret] = await createToken(context, name, {
-      right: 'operator',
-      env: node.env,
-      projects: [project],
+      rights: permissionList(node, { right: 'operator', env: node.env, projects: [project] }),
     });
   }
   if (Object.keys(secrets).length > 0)
@@ -104,15 +110,20 @@ export async function removeAutomation(
   name: string,
   more: readonly string[] = [],
 ): Promise<void> {
-  const names = [automationSecret('token', name), ...more].filter((one) =>
-    nodeOf(context).envView().secrets.has(one),
-  );
   if (hasToken(context, name)) await revokeToken(context, name);
+  await removeSecrets(context, [automationSecret('token', name), ...more]);
+}
+
+export async function removeSecrets(
+  context: OperationContext,
+  all: readonly string[],
+): Promise<void> {
+  const names = all.filter((one) => nodeOf(context).envView().secrets.has(one));
   if (names.length > 0) await changeSecrets(context, callOf('secret/rm', { names }));
 }
 
 /** Hosts receive credentials without a plan, so a missing approval is only reported. */
-async function changeSecrets(context: OperationContext, call: TypedCall): Promise<void> {
+export async function changeSecrets(context: OperationContext, call: TypedCall): Promise<void> {
   await context.remote(nodeOf(context).self.host, call).catch((error: unknown) => {
     if (asClusterError(error).code !== 'APPROVAL_NEEDED') throw error;
     context.progress(reasonOf(error));

@@ -93,7 +93,9 @@ export function awaitsApproval(node: NodeApi, upgrade: Upgrade): boolean {
 
 /** Takes the operators from the signed history, because the request's own `operator` is only a claim. */
 function hasTwoSigners({ past }: NodeApi, text: string, id: string): boolean {
-  const edits = past.edits().filter(({ message }) => message.startsWith(editPrefix));
+  const edits = past
+    .edits()
+    .filter((edit) => edit.message.startsWith(editPrefix) && !past.isBySignOn(edit));
   const signersOf = (pointer: string, value: string): string[] =>
     edits
       .filter((edit) =>

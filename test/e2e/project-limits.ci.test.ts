@@ -1,12 +1,20 @@
 /** A token and a repository that are limited to the project shop work there, and reach neither the hosts nor the project blog. */
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import path from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { NewToken } from '../../plugins/tokens/commands.ts';
 import { eventually } from '../await.ts';
+import { browserOn, openPage } from '../testbed/browser.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { limitedCommands } from '../testbed/expected-access.ts';
+import {
+  fileWith,
+  foreignReferences,
+  type ForeignReference,
+} from '../testbed/foreign-references.ts';
 import { forgeLogin, startForge, type Forge } from '../testbed/forge.ts';
 import { httpsClient, type Send } from '../testbed/https-client.ts';
 import { webImage } from '../testbed/image.ts';
+import { clientId, clientSecret } from '../testbed/oidc-issuer.mjs';
 
 const mark = 'private-to-the-neighbor';
 let cluster: TestCluster;
@@ -25,6 +33,19 @@ const job = (line: string, { token } = made) =>
     timeoutMs: 120_000,
   });
 
+const file = (fields: string, top = '') =>
+  `services:\n  app:\n    ${/^(image|build)/.test(fields) ? '' : `image: ${image}\n    `}${fields}\n${top}`;
+const sync = async (text: string, script = ':') => {
+  await forge.push(
+    'shop',
+    { 'compose.yaml': text.replaceAll('REGISTRY', forge.registry), Dockerfile: `FROM ${image}` },
+    `rm -f link .env; ${script}`,
+  );
+  return await cluster
+    .ask(0, 'git/sync', { project: 'shop' }, 100_000)
+    .then(() => 'deployed', String);
+};
+
 beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 2, engines: true, daemonEnv: relaxedTimeouts });
   forge = await startForge(cluster.bed);
@@ -37,11 +58,12 @@ beforeAll(async () => {
   host.writeFile(
     '/root/blog/compose.yaml',
     `services:
-  web: { image: blog-web, environment: { NOTE: ${mark}, API_TOKEN: ${mark}-token }, volumes: ['data:/data'] }
+  web: { image: blog-web, environment: { NOTE: ${mark}, API_TOKEN: ${mark}-token }, volumes: ['data:/data', './note:/note:ro'] }
   tool: { image: '${forge.registry}/unpublished:1' }
   base: { image: '${image}' }
 volumes: { data: }`,
   );
+  host.writeFile('/root/blog/note', mark);
   await cluster.json(0, ['apply', '-f', '/root/blog', '--watch', '0s']);
   const info = await cluster.ask<{ caPem: string; clusterName: string }>(0, 'cluster/info');
   send = await httpsClient(host, info.caPem, info.clusterName);
@@ -179,18 +201,6 @@ volumes: { data: }`,
 describe('a repository', { timeout: 120_000 }, () => {
   const outside = 'is outside the repository';
   const up = '../'.repeat(12);
-  const file = (fields: string, top = '') =>
-    `services:\n  app:\n    ${/^(image|build)/.test(fields) ? '' : `image: ${image}\n    `}${fields}\n${top}`;
-  const sync = async (text: string, script = ':') => {
-    await forge.push(
-      'shop',
-      { 'compose.yaml': text.replaceAll('REGISTRY', forge.registry), Dockerfile: `FROM ${image}` },
-      `rm -f link .env; ${script}`,
-    );
-    return await cluster
-      .ask(0, 'git/sync', { project: 'shop' }, 100_000)
-      .then(() => 'deployed', String);
-  };
 
   test('neither sees nor sets the variables of the host', async () => {
     await forge.push('shop', {
@@ -272,5 +282,203 @@ describe('a repository', { timeout: 120_000 }, () => {
     expect(result).toContain(refusal);
     expect(result).not.toContain(mark);
     expect(await cluster.ask(0, 'desired/export', { format: 'json' })).toEqual(before);
+  });
+});
+
+const configuration = (host: number) => cluster.ask(host, 'desired/export', { format: 'json' });
+const onHost = (line: string, index = 0) =>
+  cluster.bed.host(index).mustExec(`${line} 2>&1`, { timeoutMs: 120_000 });
+
+describe("a reference to another project's resource", { timeout: 600_000 }, () => {
+  let samples: ForeignReference[];
+  let token: NewToken;
+  let before: unknown;
+
+  beforeAll(async () => {
+    await onHost(`set -e; trellis project grant shop --domain '*.example.test'
+      echo 'apiVersion: trellis/v1
+files: { blog.ini: { content: ${mark} } }' >/root/files.yaml; trellis apply -f /root/files.yaml
+      openssl req -x509 -newkey rsa:2048 -nodes -keyout /root/key -out /root/chain -subj /CN=blog -addext 'subjectAltName=DNS:*.example.test'
+      trellis cert put blog-cert /root/chain /root/key
+      for name in blog old; do trellis site add $name.example.test --service blog-web --port 80 --tls off --no-wait --yes; done
+      trellis site rm old.example.test --yes`);
+    const owners = await cluster.ask<{ kind: string; name: string; owner: string }[]>(
+      0,
+      'project/owners',
+    );
+    expect(owners).toContainEqual({
+      kind: 'domain',
+      name: 'old.example.test',
+      owner: 'blog',
+      isUsed: false,
+    });
+    samples = foreignReferences(
+      owners.find((one) => one.kind === 'uploaded file' && one.owner === 'blog')!.name,
+    );
+    token = await create('second --project shop');
+    before = await configuration(0);
+    await eventually(
+      async () => JSON.stringify(await configuration(1)) === JSON.stringify(before),
+      { withinMs: 30_000 },
+    );
+  }, 120_000);
+
+  const refusalOf = ({ refusal, applyRefusal }: ForeignReference) =>
+    new RegExp(applyRefusal ?? `is not allowed to .*${refusal}`, 'i');
+  const expectUnchanged = async () =>
+    expect([await configuration(0), await configuration(1)]).toEqual([before, before]);
+
+  test('is refused through a token, on every host', async () => {
+    const info = await cluster.ask<{ caPem: string; clusterName: string }>(0, 'cluster/info');
+    const other = await httpsClient(cluster.bed.host(1), info.caPem, info.clusterName);
+    for (const sample of samples)
+      for (const to of [send, other]) {
+        const params = { source: 'shop', text: fileWith(sample, image), overwrite: true };
+        const { body } = await to(
+          'POST /api/v1/desired/apply',
+          { authorization: `Bearer ${token.token}` },
+          params,
+        );
+        expect.soft(JSON.parse(body).error.message, sample.field).toMatch(refusalOf(sample));
+      }
+    await expectUnchanged();
+  });
+
+  test('is refused in a commit', async () => {
+    for (const { field, compose, refusal, composeRefusal = refusal } of samples)
+      if (compose) expect.soft(await sync(file(...compose)), field).toContain(composeRefusal);
+    await expectUnchanged();
+  });
+
+  test('is refused in the web UI, for someone who has logged in with single sign-on', async () => {
+    const [host, origin] = [cluster.bed.host(1), `https://${cluster.bed.host(1).ip}:8443`];
+    const options = {
+      people: { bob: { preferred_username: 'bob', groups: ['shop-team'] } },
+      redirectUris: [`${origin}/ui/login`],
+      address: forge.host.ip,
+      port: 9443,
+      tls: {
+        key: forge.host.readFile('/etc/forge/tls.key'),
+        cert: forge.host.readFile('/etc/forge/tls.crt'),
+      },
+    };
+    const program = path.join(import.meta.dirname, '../testbed/oidc-issuer.mjs');
+    const issuer = await forge.host.spawn([process.execPath, program, JSON.stringify(options)], {
+      label: 'issuer',
+    });
+    await eventually(() => issuer.log().includes(':9443'), { withinMs: 30_000 });
+    cluster.bed.host(0).writeFile('/root/issuer.crt', options.tls.cert);
+    const set = `echo '${clientSecret}' | trellis oidc set https://${forge.host.ip}:9443/ --client-id ${clientId} --client-secret-file -`;
+    await expect(onHost(set)).rejects.toThrow('certificate is not trusted');
+    expect(await onHost(`${set} --ca-file /root/issuer.crt`)).toContain(`${origin}/ui/login`);
+    await onHost('trellis oidc map shop-team --project shop');
+    before = await configuration(0);
+    await eventually(
+      async () => JSON.stringify(await cluster.ask(1, 'oidc/show')).includes('shop-team'),
+      { withinMs: 30_000 },
+    );
+
+    const browser = await browserOn(cluster.bed, forge.host, [host]);
+    onTestFinished(() => browser.close());
+    const { page } = await openPage(browser, { ignoreHTTPSErrors: true });
+    const press = (name: string | RegExp) => page.getByRole('button', { name }).last().click();
+    await page.goto(`${origin}/ui/services/new?by=file`);
+    await press(/^Continue with/);
+    await page.getByLabel('User').fill('bob');
+    await press('Sign in');
+    const [problem, apply] = [
+      page.getByRole('alert').filter({ hasText: /\w/ }),
+      page.getByRole('button', { name: /^Apply \d/ }),
+    ];
+    for (const sample of samples) {
+      // A desired-state file belongs to the project that it is named after.
+      await page
+        .locator('input[type=file]')
+        .first()
+        .setInputFiles({
+          name: 'shop',
+          mimeType: 'text/plain',
+          buffer: Buffer.from(fileWith(sample, image)),
+        });
+      await page
+        .locator('.cm-content')
+        .getByText(sample.fields.slice(0, 40) || sample.name!)
+        .first()
+        .waitFor();
+      await press('Show plan');
+      await problem.or(apply).first().waitFor();
+      if (await apply.isVisible()) await apply.click();
+      expect.soft(await problem.first().innerText(), sample.field).toMatch(refusalOf(sample));
+      await page.reload();
+    }
+    await expectUnchanged();
+
+    await onHost('trellis oidc unmap shop-team');
+    await page.getByRole('heading', { name: /Session ended|Log in to/ }).waitFor();
+  });
+});
+
+describe('a token that deploys', { timeout: 240_000 }, () => {
+  let token: NewToken;
+  const deploy = (service: string, flags = '--watch 0s') => {
+    forge.host.writeFile('/root/lab/compose.yaml', `services: { ${service} }\nvolumes: { data: }`);
+    return job(`cd ../lab; trellis apply --yes --prune ${flags}`, token);
+  };
+  const subpath = (name: string, part: string) =>
+    `${name}: { image: '${image}', volumes: [{ type: volume, source: data, target: /x, volume: { subpath: ${part} } }] }`;
+  const whole = (more = '') => `app: { image: '${image}', volumes: ['data:/data'], ${more} }`;
+  const reported = (text: string) =>
+    eventually(async () => (await onHost('trellis ps --json')).includes(text), {
+      withinMs: 60_000,
+    });
+
+  beforeAll(async () => void (token = await create('lab --project lab')));
+
+  test("cannot read another project's data through a link in its own volume", async () => {
+    await deploy(whole(), '--init-on h1 --watch 0s');
+    await job('trellis exec lab-app -- ln -s /srv/trellis/blog /data/link', token);
+    await deploy(subpath('app', 'link'), '');
+    await reported('resolves to /srv/trellis/blog, which is outside its storage');
+  });
+
+  test('cannot mount a directory while a container that is stopping could replace it', async () => {
+    const stubborn =
+      "init: false, stop_grace_period: 20s, command: [sh, -c, 'trap : TERM; while :; do serve; done']";
+    await deploy(whole(stubborn), '--overwrite --watch 0s');
+    await deploy(subpath('next', 'inner'), '');
+    await reported('while a container of lab-app mounts');
+    await eventually(
+      () =>
+        job('trellis exec lab-next -- ls /x', token).then(
+          () => true,
+          () => false,
+        ),
+      { withinMs: 90_000 },
+    );
+  });
+
+  test('cannot run an image that only the engine has, or that an admin has pushed', async () => {
+    for (const name of ['in-engine:1', 'pushed:1']) await webImage(cluster.bed.host(0), name, mark);
+    await onHost('trellis image push pushed:1');
+    for (const name of ['in-engine', 'pushed'])
+      await expect(deploy(`app: { image: '${name}:1' }`)).rejects.toThrow(
+        `trellis project grant lab --image ${name}`,
+      );
+  });
+
+  test("cannot use the hash of another project's image, or of a file that it no longer mounts", async () => {
+    const images = await cluster.ask<{ reference: string; manifest: string }[]>(0, 'image/ls');
+    const { manifest } = images.find(({ reference }) => reference === 'blog-web')!;
+    expect((await call('image/push', { image: 'lab-copy', manifest }, token)).body).toContain(
+      'was not uploaded',
+    );
+    const probe = await call('image/store', { hash: manifest, hasContent: false }, token);
+    expect(probe.body).toContain('"isStored":false');
+    const [, hash] = /uploaded file +(\w+) +blog/.exec(await onHost('trellis project owners'))!;
+    await onHost('echo changed >/root/blog/note; trellis apply -f /root/blog --watch 0s');
+    const text = `apiVersion: trellis/v1\nservices: { lab-x: { role: main, image: '${image}', carries: { /x: '${hash}' } } }`;
+    expect((await call('desired/apply', { source: 'lab', text }, token)).body).toContain(
+      'without uploading it',
+    );
   });
 });

@@ -12,6 +12,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'display *',
       'operator *',
       'totp *',
+      'oidc *',
       'project grant',
       'project revoke',
       'link *',

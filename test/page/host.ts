@@ -63,7 +63,9 @@ import { secretsTopic } from '../../plugins/secrets/vault/status.ts';
 import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/reported-leases.ts';
 import type { AuditEntry } from '../../daemon/operations/audit/audit-line.ts';
 import { originCheck } from '../../daemon/trust/call-origin.ts';
-import type { Blobs } from '../../plugins/api.ts';
+import { secretSource, type Blobs } from '../../plugins/api.ts';
+import { AccessTokens } from '../../daemon/trust/access-tokens.ts';
+import { describeLogin } from '../../daemon/operations/operators/operator.ts';
 import { isOnline } from '../../crdt/model.ts';
 import { publishedFact } from '../../daemon/member/current-facts.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
@@ -366,7 +368,7 @@ function toolsOf(
   host: PageHost,
   logins: Logins,
   load: LoadHistory,
-  { vault, services, dir }: Shared,
+  { vault, services, dir, clock }: Shared,
 ): HostTools {
   const { node, roster } = host;
   return {
@@ -383,6 +385,10 @@ function toolsOf(
       resume: notSimulated,
       replaceIdentity: notSimulated,
       depart: notSimulated,
+    },
+    logInPerson: (token, group, person) => {
+      const session = new AccessTokens(roster, logins, clock).sessionOfPerson(token, group, person);
+      return { ...describeLogin(session), token: host.tokens.issue(session) };
     },
     rescanInventory: notSimulated,
     missingParts: (paths) => paths.filter((path) => host.missing.includes(path)),
@@ -412,6 +418,7 @@ function toolsOf(
       if (name === 'task-runner') return { list: () => [], start: notSimulated } as never;
       if (name === 'check-agent') return { run: notSimulated } as never;
       if (name === 'secret-store') return vault as never;
+      if (name === secretSource) return vault.sourceOf(node) as never;
       if (name === 'firewall') return { openings: async () => [], neverClosed: () => [] } as never;
       if (name === 'storage') {
         const changes = {

@@ -2,6 +2,7 @@
 import { equalBytes } from '../../crdt/codec.ts';
 import type { SecretRef } from '../../crdt/files/secrets.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
+import type { SecretSource } from '../../plugins/secrets-api.ts';
 import type { Entry } from '../../plugins/secrets/vault/entry.ts';
 import { entriesFor, versionsInUse } from '../../plugins/secrets/vault/needs.ts';
 import type { SecretStore } from '../../plugins/secrets/vault/secret-store.ts';
@@ -24,6 +25,22 @@ export class PageVault implements Pick<SecretStore, 'add' | 'hasValue'> {
   hasValue(version: string, value: Uint8Array): boolean | null {
     const stored = this.#isClosed ? undefined : this.values.get(version);
     return stored === undefined ? null : equalBytes(stored, value);
+  }
+
+  sourceOf(node: NodeApi): Pick<SecretSource, 'credential'> {
+    return {
+      credential: (name) => {
+        const { version } = node.envView().secrets.get(name) ?? {};
+        if (version === undefined) return null;
+        const value = this.values.get(version);
+        return {
+          name,
+          version,
+          isNeeded: true,
+          text: value ? Buffer.from(value).toString() : null,
+        };
+      },
+    };
   }
 
   /** While the vault is closed, no host has a volatile secret. */

@@ -49,6 +49,8 @@ export const views: readonly View[] = [
   { name: 'projects', path: 'projects' },
   { name: 'settings', path: 'settings' },
   { name: 'operators', path: 'operators' },
+  { name: 'single-sign-on', path: 'single-sign-on' },
+  { name: 'single-sign-on-setup', path: 'single-sign-on', open: press('Set up') },
   { name: 'operator-add', path: 'operators', open: press('Add operator') },
   { name: 'enrollment', path: '#enroll=code', isLoggedOut: true },
   { name: 'services', path: 'services' },

@@ -14,7 +14,8 @@ export type Needed =
 
 const commands: Readonly<Partial<Record<Needed, string>>> = {
   anyone: `
-    link/identify link/read machine/report operator/enter operator/login operator/redeem`,
+    link/identify link/read machine/report operator/enter operator/login operator/redeem
+    oidc/offer oidc/start oidc/finish`,
   login: 'operator/logout operator/whoami',
   viewer: `
     account/ls account/target address/ls alert/ls audit/ls audit/seen backup/copies backup/ls capacity/show
@@ -29,7 +30,8 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
-    project/deployments storage/measure git/ls image/outdated project/grants token/ls project/adoptable project/host-dirs`,
+    project/deployments storage/measure git/ls image/outdated project/grants token/ls project/adoptable project/host-dirs
+    project/owners oidc/show`,
   operator: `
     address/rm alert/ack backup/check backup/cluster backup/download backup/restore backup/resume backup/run
     backup/write cert/put cert/renew cert/rm cert/store change/publish change/revert change/rm channel/test
@@ -58,7 +60,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     upgrade/start project/grant project/revoke project/adopt project/import-dir project/copy-dir`,
   clusterAdmin: `
     env/chain env/create env/rm link/add link/allow link/rm operator/add operator/grant operator/rm totp/require
-    totp/reset git/add git/rm git/webhook image/auto-update token/create token/rm`,
+    totp/reset git/add git/rm git/webhook image/auto-update token/create token/rm oidc/set oidc/map oidc/unmap oidc/off`,
   nobody: `
     backup/create cluster/init cluster/join cluster/prepare-image host/reid host/static-ip link/forward
     lock/prepare operator/link operator/recover project/eject`,
@@ -80,7 +82,7 @@ export const limitedCommands = `
   image/push image/store image/update instance/exec instance/logs job/history job/ls job/run job/wait log/search
   cluster/live project/show project/variables project/set-variables repository/ls site/show totp/status volume/ls
   project/deployments project/deployment-log project/confirm-deployment project/log-build project/finish-deployment
-  storage/copy project/rollback project/versions operator/passwd plan/show project/grants project/ground project/ls project/restart
+  storage/copy project/rollback project/versions operator/passwd plan/show project/grants project/owners project/ground project/ls project/restart
   project/start project/stop secret/import secret/ls secret/put secret/renew secret/rm secret/rollback service/exec
   service/load service/logs service/ls service/progress service/ps service/restart service/rm service/rollback service/scale
   service/show service/start service/stop service/update site/add site/hash-password site/ls site/rm storage/discard

@@ -1,4 +1,5 @@
 /** Operations that create, list, watch and revoke invitations for new hosts. */
+import { signerName } from '../../replication/access/session-entry.ts';
 import { z } from 'zod';
 import { hex, type SessionId } from '../../../crdt/ids.ts';
 import { listedIn, objectsOf } from '../../../crdt/kinds/kinds.ts';
@@ -293,15 +294,15 @@ function creatorLookup({
   roster,
 }: ClusterAccess): (session: string) => { madeBy: string | null; madeOn: string | null } {
   const operators = new Map(
-    roster.operatorsEver().map(({ publicKey, name }) => [hex(publicKey), name]),
+    roster.operatorsEver().map((record) => [hex(record.publicKey), record]),
   );
   // Include removed hosts, because invitations created on them are the most important to identify.
   const hosts = hostNames(node);
   return (id) => {
     const session = roster.session(id as SessionId);
     if (session === null) return { madeBy: null, madeOn: null };
-    const { operatorKey, host } = session;
-    return { madeBy: operators.get(operatorKey) ?? null, madeOn: hosts.get(host) ?? host };
+    const [maker, { host }] = [operators.get(session.operatorKey), session];
+    return { madeBy: maker ? signerName(maker, session) : null, madeOn: hosts.get(host) ?? host };
   };
 }
 

@@ -1,4 +1,5 @@
 /** Operations that list and revoke logins on all hosts. */
+import { signerName } from '../../replication/access/session-entry.ts';
 import { hex } from '../../../crdt/ids.ts';
 import { hostNames } from '../../host-names.ts';
 import type { EditSession } from '../../node-api.ts';
@@ -65,9 +66,13 @@ async function revokeLogins(
   id: string | null,
 ): Promise<LogoutAnswer> {
   const { sessions, roster } = cluster;
-  const key = roster.session(session.id)?.operatorKey;
+  const own = roster.session(session.id);
+  // The members of a group share a key, but not their logins.
+  const isColleague = (one: RosterSession): boolean =>
+    one.operatorKey === own?.operatorKey && one.person !== own.person;
   const isMeant = (one: RosterSession): boolean =>
-    id === null ? one.operatorKey === key : one.id.startsWith(id);
+    (id === null ? one.operatorKey === own?.operatorKey : one.id.startsWith(id)) &&
+    !isColleague(one);
   const here = sessions
     .list()
     .flatMap((one) => roster.session(one.id) ?? [])
@@ -134,8 +139,9 @@ function endedOf(
     : [one.loginKey, login];
 }
 
-function nameOf(roster: ClusterAccess['roster'], { operatorKey }: RosterSession): string {
-  return roster.operatorsEver().find((one) => hex(one.publicKey) === operatorKey)?.name ?? '';
+function nameOf(roster: ClusterAccess['roster'], session: RosterSession): string {
+  const record = roster.operatorsEver().find((one) => hex(one.publicKey) === session.operatorKey);
+  return record === undefined ? '' : signerName(record, session);
 }
 
 /** Returns the operator that commands on this host's local socket run as, or null if no operator is logged in. */

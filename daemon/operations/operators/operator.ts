@@ -62,7 +62,9 @@ export function operatorOperations(deps: OperatorDeps): readonly Operation[] {
       if (session === null) return { operator: null, session: null, expiresAt: null, via };
       if (node === null || via !== 'https') return { ...describeLogin(session), via };
       const { roster } = clusterOf(deps.lifecycle);
-      const own = roster.operators().filter(({ name }) => name === session.operator);
+      const own = roster
+        .operators()
+        .filter(({ name }) => name === (session.account ?? session.operator));
       const rights = permissionRows(
         own.flatMap(({ publicKey }) => roster.rightsOf(hex(publicKey))),
       );

@@ -72,6 +72,8 @@ export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] 
         const cluster = clusterOf(lifecycle);
         const record = operatorNamed(cluster, name);
         const { session, sign } = signerOf(cluster, context, 'granting a permission');
+        if (record.group !== undefined)
+          refuse(`${name} stands for a group`, 'change its permissions with `trellis oidc map`');
         if (record.isToken)
           refuse(`${name} is a token`, 'create another one with `trellis token create`');
         const more = permissionList(cluster.node, { right, env, projects });

@@ -29,9 +29,13 @@ export function permissionList(
 }
 
 /** Hosts of every environment verify all operators and their edits, so all of them must know a new kind of operator. */
-export function assertLevelEverywhere(node: NodeApi, field: string): void {
+export function assertLevelEverywhere(
+  node: NodeApi,
+  field: string,
+  needs = projectRightsLevel,
+): void {
   for (const env of node.environments()) {
-    const [level, needs] = [node.at(env).envView().needs ?? firstLevel, projectRightsLevel];
+    const level = node.at(env).envView().needs ?? firstLevel;
     if (level < needs) throw new ClusterError('LEVEL_TOO_LOW', { field, needs, env, level });
   }
 }

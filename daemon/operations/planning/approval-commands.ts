@@ -11,8 +11,15 @@ import { formatUndoChange } from '../history/format-change.ts';
 import { isInternal, valueChange } from '../history/history-changes.ts';
 import { revertible } from '../history/revertible.ts';
 import { subjectsOf } from '../history/subjects.ts';
-import { envDoc, nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
-import { needsApproval, pendingOf, requestApproval, writeMark, type Pending } from './approval.ts';
+import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
+import {
+  approverOf,
+  needsApproval,
+  pendingOf,
+  requestApproval,
+  writeMark,
+  type Pending,
+} from './approval.ts';
 import { commitApproved, propose } from './planning.ts';
 
 export const approvalOperations: readonly Operation[] = [
@@ -43,7 +50,7 @@ async function approve(
   given: ParamsOf<(typeof commands)['plan approve']>,
 ): Promise<PlanAnswer> {
   const node = nodeOf(context, given);
-  const { operator } = sessionOf(context, 'plan approve');
+  const operator = approverOf(context, 'plan approve');
   const { inputs, plan, answer } = propose(node);
   const { id, requests } = pendingWithId(node, inputs, given.id);
   // Hosts compare keys. Names are compared here, because an operator who replaces their key is still the same person.

@@ -2,6 +2,7 @@
  * Finds the changes that await a second operator's approval, and signs requests for them. `approval-commands.ts` has
  * the commands, and every host enforces the result in `replication/plans/plan-validator.ts`.
  */
+import { forbidden } from '../environments/access.ts';
 import {
   approvalCountersPointer,
   approvalPointer,
@@ -151,11 +152,11 @@ export async function requestApproval(
   { isReviewed = false } = {},
 ): Promise<ClusterError> {
   const node = nodeOf(context);
-  const { operator } = sessionOf(context, 'requesting approval');
+  const { operator, account } = sessionOf(context, 'requesting approval');
   let pending = pendingOf(node, inputs);
   const { id, changes, request } = pending;
-  if (context.scope !== undefined) {
-    const who = 'two operators who are not limited to projects must each';
+  if (context.scope !== undefined || account !== undefined) {
+    const who = `two operators who ${account === undefined ? 'are not limited to projects' : 'log in with a passphrase'} must each`;
     return new ClusterError('APPROVAL_NEEDED', { id, who, approvers: approversOf(pending) });
   }
   const isOwn = changes.length > 0 && changes.every((change) => change.operator === operator);
@@ -177,6 +178,13 @@ export function approverWarnings(node: NodeApi, removed: string): readonly strin
   const { operators } = node.approvals();
   if (!operators.includes(removed) || operators.length > 2) return [];
   return ['no plan can be approved until you add another operator with `trellis operator add`'];
+}
+
+/** Returns the name of a caller who may sign an approval. */
+export function approverOf(context: OperationContext, action: string): string {
+  const { operator, account } = sessionOf(context, action);
+  if (account !== undefined) throw forbidden(context, 'approve without a login by passphrase');
+  return operator;
 }
 
 /** Raises an alarm about an action that gets around approval, if the environment requires approval. */

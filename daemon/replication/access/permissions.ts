@@ -35,6 +35,11 @@ export function activeProjects(
     : projects;
 }
 
+/** Whether a host has signed the session's login for a member of a group. */
+export function isSignOnSession(roster: Roster, session: SessionId): boolean {
+  return roster.operatorByKey(roster.signer(session)?.operator ?? '')?.group !== undefined;
+}
+
 /** Whether the session's operator has the admin permission, even if the session has been revoked. */
 export function isAdminSession(roster: Roster, session: SessionId, env: string): boolean {
   const signer = roster.signer(session);

@@ -1,6 +1,11 @@
 /** The replicated record of an operator's login session. */
 import { hex, type HostId, type SessionId } from '../../../crdt/ids.ts';
-import { openAs, type Opened, type SignedBytes } from '../../../crdt/records.ts';
+import {
+  openAs,
+  type Opened,
+  type OperatorRecord,
+  type SignedBytes,
+} from '../../../crdt/records.ts';
 import { invariant } from '../../errors.ts';
 import type { Crypto } from '../../ports.ts';
 
@@ -12,6 +17,15 @@ export interface SessionEntry {
   readonly sessionKey: Uint8Array;
   readonly host: HostId;
   readonly expiresAtWallMs: number;
+  readonly person?: string;
+}
+
+/** Returns the name under which an operator acts. A member of a group appears as 'PERSON (OPERATOR)'. */
+export function signerName(
+  { name, group }: Pick<OperatorRecord, 'name' | 'group'>,
+  { person = 'unknown' }: { readonly person?: string | undefined } = {},
+): string {
+  return group === undefined ? name : `${person} (${name})`;
 }
 
 export function sessionIdOf(sessionKey: Uint8Array, crypto: Crypto): SessionId {
@@ -21,7 +35,7 @@ export function sessionIdOf(sessionKey: Uint8Array, crypto: Crypto): SessionId {
 export function sessionEntryOf(id: SessionId, { record, signed }: Opened<'session'>): SessionEntry {
   const login = openAs('login', record.login);
   invariant(login !== null, 'a verified session must contain its login');
-  const { operator, loginKey, expiresAt } = login.record;
+  const { operator, loginKey, expiresAt, person } = login.record;
   return {
     id,
     signed,
@@ -31,5 +45,6 @@ export function sessionEntryOf(id: SessionId, { record, signed }: Opened<'sessio
     sessionKey: Uint8Array.from(record.sessionKey),
     host: record.host as HostId,
     expiresAtWallMs: expiresAt,
+    ...(person !== undefined && { person }),
   };
 }

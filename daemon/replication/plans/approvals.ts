@@ -6,7 +6,7 @@ import type { Approvals } from '../../node-api.ts';
 import type { Roster } from '../access/roster.ts';
 import type { Entry } from '../chain-entry.ts';
 import type { Documents } from '../documents.ts';
-import { projectsOfSession } from '../access/permissions.ts';
+import { isSignOnSession, projectsOfSession } from '../access/permissions.ts';
 
 interface Parts {
   readonly roster: Roster;
@@ -24,14 +24,15 @@ interface Approval extends ApprovalRequest {
  */
 export function approvalsIn({ roster, documents }: Parts, env: string): readonly Approval[] {
   const operatorOf = ({ session }: Entry): string | undefined => roster.signer(session)?.operator;
+  const mayApprove = ({ session, doc }: Entry): boolean =>
+    projectsOfSession(roster, session, doc).length === 0 && !isSignOnSession(roster, session);
   return documents
     .entries(`env/${env}`)
     .flatMap((second): Approval[] => {
       if (second.approval?.action !== 'approve') return [];
       const first = documents.entryByHash(second.approval.request as Hash);
       if (first?.approval?.action !== 'request' || first.doc !== second.doc) return [];
-      if ([first, second].some((one) => projectsOfSession(roster, one.session, one.doc).length > 0))
-        return [];
+      if (!mayApprove(first) || !mayApprove(second)) return [];
       return operatorOf(first) === operatorOf(second) ? [] : [{ ...first.approval, first, second }];
     })
     .toSorted(
@@ -56,6 +57,7 @@ export function approvalState(
   const rights = roster.authorization();
   const operators = rights
     .operators()
+    .filter(({ group }) => group === undefined)
     .filter(({ publicKey }) => rights.hasRight(hex(publicKey), { right: 'operator', env }));
   const names = new Map(operators.map(({ publicKey, name }) => [hex(publicKey), name]));
   const withdrawn = entries.findLastIndex(({ approval }) => approval?.action === 'withdraw');

@@ -11,7 +11,13 @@ import { begin, hasEnded, lastOperator } from '../data/session.ts';
 import { focus } from '../parts/view-focus.ts';
 import { Problem } from '../parts/status.tsx';
 import { bound, submitting, Field } from '../parts/forms.tsx';
+import { lazy } from '../parts/lazy.tsx';
+import { pluginPages } from '../../../plugins/generated/ui.ts';
 import { useRequest } from '../data/requests.ts';
+
+const otherLogins = pluginPages.flatMap(({ inLoginForm }) =>
+  inLoginForm ? lazy(inLoginForm) : [],
+);
 
 function useLogin() {
   const code = useSignal('');
@@ -84,6 +90,9 @@ export function Login() {
         <button type="submit" class="main" disabled={isBusy.value || isRedeemingCode.value}>
           {isBusy.value || isRedeemingCode.value ? 'Logging in…' : 'Log in'}
         </button>
+        {otherLogins.map((Other, index) => (
+          <Other key={index} />
+        ))}
         <p class="muted">
           No passphrase? Run <code>trellis ui</code> on any host to get a one-time login link.
         </p>

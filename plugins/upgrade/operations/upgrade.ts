@@ -7,7 +7,7 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { editDocument, tryDocument } from '../../../daemon/sdk/edits.ts';
+import { approverOf, editDocument, tryDocument } from '../../../daemon/sdk/edits.ts';
 import {
   findHost,
   handle,
@@ -265,7 +265,7 @@ async function approve(
   const { id, state, hosts } = upgradeStatus(node);
   if (id !== given.id || state !== 'awaiting-approval')
     refuse(`no upgrade with ID ${given.id} awaits approval`, 'run `trellis upgrade status`');
-  if (latestUpgrade(node)?.operator === sessionOf(context, 'upgrade approve').operator)
+  if (latestUpgrade(node)?.operator === approverOf(context, 'upgrade approve'))
     refuse('you requested this upgrade yourself', 'ask a second operator to approve it');
   const plan = hosts.flatMap(({ name, build, target }) =>
     target === null ? [] : `${name}: ${build} -> ${target}`,

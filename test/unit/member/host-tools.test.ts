@@ -16,6 +16,7 @@ test('while plugins are starting, the daemon reports that it is starting rather 
     advertise: null,
     life: () => life,
     audit,
+    tokens: {} as never,
   });
   await expect(tools.rescanInventory()).rejects.toThrow('still starting');
   expect(() => tools.plugin(storageDriver)).toThrow('still starting');

@@ -83,6 +83,7 @@ export class FakeNode implements NodeApi {
     edits: () => this.historyList,
     edit: (hash) => this.historyList.find((edit) => edit.hash === hash) ?? null,
     operatorOf: () => session.operator,
+    isBySignOn: () => false,
     writes: ({ hash }) => this.#writes.get(hash) ?? [],
     changes: () => [],
   };

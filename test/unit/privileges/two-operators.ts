@@ -7,7 +7,7 @@ import { kit, World } from '../replication/replicas.ts';
 export const first = 'a'.repeat(16) as ObjectId;
 
 /** Creates a cluster with Ben, an operator, logged in on the first host, and Anna, an admin, on the last. */
-export async function cluster(hosts = 1, level = knownLevel, right = {}) {
+export async function cluster(hosts = 1, level = knownLevel, right = {}, more = {}) {
   const world = new World(hosts);
   const [peer, last] = [world.peer(0), world.peer(hosts - 1)];
   const anna = last.login();
@@ -21,6 +21,7 @@ export async function cluster(hosts = 1, level = knownLevel, right = {}) {
     isFirst: false,
     signedBy: anna.session.id,
     rights: [{ right: 'operator', env: 'prod', ...right }],
+    ...more,
   };
   for (const one of [anna.record, seal(record, (bytes) => anna.keys.sign(bytes))])
     last.replica.addRoster(one);
@@ -29,6 +30,8 @@ export async function cluster(hosts = 1, level = knownLevel, right = {}) {
   const ben = peer.login(kit.session(peer.host, { operator: kit.otherOperator('ben') }));
   return {
     world,
+    anna,
+    ben,
     operator: (puts: LeafPut[]) => peer.edit(ben, puts),
     admin: (puts: LeafPut[]) => last.edit(anna, puts),
     /** Signs an edit without checking permissions, as an older release or a modified daemon would. */

@@ -196,7 +196,7 @@ export class Peer {
   edit(
     by: KitSession,
     puts: Edit['puts'],
-    { doc = 'env/prod', ...more }: { doc?: string; source?: string } = {},
+    { doc = 'env/prod', ...more }: { doc?: string } & Partial<Edit> = {},
   ): Promise<EditReceipt | ClusterError> {
     return new Promise((resolve) => {
       this.replica.edits.make(by.session, doc, { message: 'test', puts, ...more }, resolve);

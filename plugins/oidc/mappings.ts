@@ -1,0 +1,75 @@
+/** Maps the issuer's groups to permissions. Each mapping is a token that only hosts have. */
+import { compareText } from '../../crdt/codec.ts';
+import { hash32 } from '../../crdt/hash32.ts';
+import { clusterName } from '../../crdt/compose/project-name.ts';
+import { hex } from '../../crdt/ids.ts';
+import { invalid, refuse } from '../../daemon/errors.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
+import { callOf, notFound, permissionList, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import {
+  changeSecrets,
+  createToken,
+  removeSecrets,
+  revokeToken,
+  rosterOf,
+} from '../tokens/service.ts';
+import type { default as commands, GroupMapping } from './commands.ts';
+import { oidcSecretPrefix } from './schema.ts';
+
+export function keySecretOf({ name }: Pick<GroupMapping, 'name'>): string {
+  return oidcSecretPrefix + name;
+}
+
+export function mappingsOf(context: OperationContext): readonly GroupMapping[] {
+  const roster = rosterOf(context);
+  return roster
+    .operators()
+    .flatMap(({ name, group, publicKey }) =>
+      group === undefined ? [] : { group, name, rights: roster.rightsOf(hex(publicKey)) },
+    )
+    .filter(({ rights }) => rights.some(({ env }) => env === nodeOf(context).env))
+    .toSorted((a, b) => compareText(a.group, b.group));
+}
+
+export async function mapGroup(
+  context: OperationContext,
+  { group, right, projects = [] }: ParamsOf<(typeof commands)['oidc map']>,
+): Promise<void> {
+  const node = nodeOf(context);
+  const { env } = node;
+  if (node.envView().oidcIssuer === undefined)
+    refuse('single sign-on is off', 'run `trellis oidc set ISSUER --client-id ID` first');
+  if (right === undefined && projects.length === 0)
+    throw invalid('specify --permission viewer, --permission operator or --project');
+  // The key is a secret of this environment, so it must not be worth more than the environment itself.
+  const rights = [
+    ...(right === 'viewer' ? permissionList(node, { right, env }) : []),
+    ...(right === 'viewer' && projects.length === 0
+      ? []
+      : permissionList(node, { right: 'operator', env, projects })),
+  ];
+  const name = mappingName(env, group);
+  if (mappingsOf(context).some((one) => one.group === group)) await revokeToken(context, name);
+  const token = await createToken(context, name, { rights, group });
+  const secrets = { [keySecretOf({ name })]: token };
+  await changeSecrets(context, callOf('secret/import', { secrets })).catch(
+    async (error: unknown) => {
+      await revokeToken(context, name);
+      throw error;
+    },
+  );
+}
+
+export async function unmapGroup(context: OperationContext, group: string): Promise<void> {
+  const mapping = mappingsOf(context).find((one) => one.group === group);
+  if (mapping === undefined) throw notFound('mapped group', group, 'trellis oidc show');
+  await revokeToken(context, mapping.name);
+  await removeSecrets(context, [keySecretOf(mapping)]);
+}
+
+/** A group can have any name, so a hash tells apart those that are spelled alike. */
+function mappingName(env: string, group: string): string {
+  const words = group.toLowerCase().match(/[a-z\d]+/g) ?? [];
+  const suffix = words.join('-') === group ? [] : [hash32(group).toString(16)];
+  return clusterName(`oidc-${env}`, [...words, ...suffix].join('-'));
+}

@@ -1,0 +1,77 @@
+/** Offers single sign-on in the login form, and completes it when the issuer sends the browser back. */
+import { useSignal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import { basePath, begin, call, go, useAnswer, useRequest } from '../../../daemon/sdk/ui-data.ts';
+import { Problem } from '../../../daemon/sdk/ui-parts.ts';
+import { formatRights } from '../../../daemon/ui/parts/format.ts';
+import type { GroupMapping } from '../commands.ts';
+
+interface Attempt {
+  readonly secret: string;
+  /** The page that the person wanted to see. */
+  readonly returnTo: string;
+  readonly group?: string | undefined;
+}
+
+const place = 'trellis.oidc';
+const redirectUri = `${location.origin}${basePath}login`;
+
+function storedAttempt(): Attempt | null {
+  return JSON.parse(sessionStorage.getItem(place) ?? 'null') as Attempt | null;
+}
+
+function newSecret(): string {
+  const bytes = [...crypto.getRandomValues(new Uint8Array(32))];
+  return bytes.map((byte) => byte.toString(16).padStart(2, '0')).join('');
+}
+
+async function start(group?: string): Promise<void> {
+  const attempt: Attempt = { secret: newSecret(), returnTo: location.href, group };
+  const { url } = await call('oidc/start', { secret: attempt.secret, redirectUri });
+  sessionStorage.setItem(place, JSON.stringify(attempt));
+  location.assign(url);
+}
+
+/** Returns the groups to choose from, if the person is not logged in yet. */
+async function finish(): Promise<readonly GroupMapping[]> {
+  // Without an attempt of this tab, the host refuses the response for its state.
+  const { secret, group, returnTo } = storedAttempt() ?? {
+    secret: newSecret(),
+    returnTo: basePath,
+  };
+  const url = location.href;
+  sessionStorage.removeItem(place);
+  go(returnTo, { isReplaced: true });
+  const answer = await call('oidc/finish', { secret, url, ...(group !== undefined && { group }) });
+  if ('choices' in answer) return answer.choices;
+  begin(answer);
+  return [];
+}
+
+export default function SingleSignOn() {
+  const issuer = useAnswer('oidc/offer', {}).answer.value?.issuer;
+  const choices = useSignal<readonly GroupMapping[]>([]);
+  const { problem, isBusy, attempt } = useRequest();
+  useEffect(() => {
+    if (location.href.startsWith(`${redirectUri}?`))
+      void attempt(async () => void (choices.value = await finish()));
+  }, []);
+  const button = (label: string, group?: string) => (
+    <button
+      key={label}
+      type="button"
+      disabled={isBusy.value}
+      onClick={() => attempt(() => start(group))}
+    >
+      {label}
+    </button>
+  );
+  return (
+    <>
+      {problem.value !== null && <Problem text={problem.value} />}
+      {choices.value.length > 0 && <p>You are in several groups. Choose one for this login.</p>}
+      {choices.value.map(({ group, rights }) => button(`${group}: ${formatRights(rights)}`, group))}
+      {issuer && choices.value.length === 0 && button(`Continue with ${issuer}`)}
+    </>
+  );
+}
