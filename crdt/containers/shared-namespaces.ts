@@ -3,11 +3,10 @@
  * the same host, and the joined container starts first.
  */
 import { compareText } from '../codec.ts';
-import type { ContainerSettings } from './container-settings.ts';
-
-type Modes = Pick<ContainerSettings, 'networkMode' | 'pidMode' | 'ipcMode'>;
 
 export const joiningFields = ['networkMode', 'pidMode', 'ipcMode'] as const;
+
+type Modes = Readonly<Partial<Record<(typeof joiningFields)[number], string>>>;
 
 /** Returns the service in a mode such as 'with:vpn', or null if the mode does not refer to a service. */
 export function joinedIn(mode: string | undefined): string | null {
@@ -25,6 +24,6 @@ export function joinedServices(modes: Modes = {}): readonly string[] {
 export function hasOwnAddress({
   networkMode,
   internal,
-}: Pick<ContainerSettings, 'networkMode' | 'internal'> = {}): boolean {
+}: Modes & { readonly internal?: boolean } = {}): boolean {
   return networkMode === undefined && internal !== true;
 }

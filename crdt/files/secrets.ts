@@ -91,6 +91,9 @@ export function shortVersion(version: string): string {
 /** Starts the names of the secrets that Trellis creates for itself. They are never promoted. */
 export const ownSecretPrefix = 'trellis:';
 
+/** Starts the names of the keys for single sign-on. Like operators, they take effect at once, and are not part of plans. */
+export const signOnSecretPrefix = `${ownSecretPrefix}oidc:`;
+
 /** Starts the names of the secrets that the web UI creates for a backup repository. Like it, they are never promoted. */
 export const repositorySecretPrefix = 'backup-repository:';
 

@@ -2,6 +2,7 @@
  * Reads the owners of domains, images, uploaded files and storage from a configuration. Removed objects stay in it, so
  * a resource keeps its owner while nothing uses it. See ADR 55.
  */
+import { apiService } from '../addresses/api-site.ts';
 import { compareText } from '../codec.ts';
 import { imageWithoutTag } from '../containers/image-name.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
@@ -77,6 +78,14 @@ export class Owners {
   prefixOf(name: string): string | undefined {
     if (name.includes('/')) return undefined;
     return this.#projects.find((project) => name.startsWith(`${project}-`));
+  }
+
+  /** Whether a domain serves the web UI, whose logins any other site on it could read. */
+  hasWebUi(domain: string): boolean {
+    return this.objects.some(
+      ({ kind, name, service, isDeleted }) =>
+        kind === 'site' && !isDeleted && service === apiService && domainOf(name) === domain,
+    );
   }
 
   /** Lists the resources of a kind, once for each object that uses or has used them. */

@@ -1,5 +1,4 @@
 /** Decides what belongs to a set of projects, and whether an edit stays within them. Every host checks this. */
-import { apiService } from '../addresses/api-site.ts';
 import { projectsDir } from '../compose/project-name.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
 import { type LeafPut, withPuts, type LeafMap } from '../document/leaves.ts';
@@ -156,6 +155,21 @@ export class ProjectScope {
     }
   }
 
+  /** Returns the command that lets a project use a resource, or null if it cannot be granted. */
+  grantCommand(project: string, [kind, given]: Reference): string | null {
+    const flag = kind === 'dependency' ? 'service' : kind;
+    if (kind === 'service' || !grantKinds.some((one) => one === flag)) return null;
+    if (kind === 'domain' && this.#owners.hasWebUi(domainOf(given))) return null;
+    const name = kind === 'image' ? repositoryOf(given) : given;
+    return `trellis project grant ${project} --${flag} ${name.includes('*') ? `'${name}'` : name}`;
+  }
+
+  describe(project: string, reference: Reference): string {
+    const [action, command] = [`use ${keyOf(reference)}`, this.grantCommand(project, reference)];
+    if (command !== null) return `${action} without \`${command}\``;
+    return reference[0] === 'domain' ? `${action}, because the web UI has that domain` : action;
+  }
+
   #isOurs({ owner }: Ownership): boolean {
     return owner !== null && this.projects.includes(owner);
   }
@@ -175,14 +189,7 @@ export class ProjectScope {
     const wildcard = domain.replace(/^[^.]+/, '*');
     const isGranted = (name: string): boolean => this.#isGranted(project, 'domain', name);
     if (!this.#checksOwners) return [site, domain, wildcard].some(isGranted);
-    const receivesLogins = this.#owners.objects.some(
-      (one) =>
-        one.kind === 'site' &&
-        !one.isDeleted &&
-        one.service === apiService &&
-        domainOf(one.name) === domain,
-    );
-    if (receivesLogins) return false;
+    if (this.#owners.hasWebUi(domain)) return false;
     if (isGranted(site) || isGranted(domain)) return true;
     const records = this.#owners.of('domain');
     const isTaken = (one: Ownership): boolean =>
@@ -233,7 +240,7 @@ export class ProjectScope {
     const kept = new Set(activeReferences(before).map(keyOf));
     return activeReferences(after)
       .filter((reference) => !kept.has(keyOf(reference)) && !this.mayUse(project, reference))
-      .map((reference) => describeReference(project, reference));
+      .map((reference) => this.describe(project, reference));
   }
 
   #ofSetting({ pointer }: LeafPut): readonly string[] {
@@ -261,17 +268,4 @@ function activeReferences(leaves: LeafMap): readonly Reference[] {
 /** An image counts with all of its tags. */
 function keyOf([kind, name]: Reference): string {
   return `${kind} ${kind === 'image' ? repositoryOf(name) : name}`;
-}
-
-/** Returns the command that lets a project use a resource, or null if it cannot be granted. */
-export function grantCommand(project: string, [kind, given]: Reference): string | null {
-  const flag = kind === 'dependency' ? 'service' : kind;
-  if (kind === 'service' || !grantKinds.some((one) => one === flag)) return null;
-  const name = kind === 'image' ? repositoryOf(given) : given;
-  return `trellis project grant ${project} --${flag} ${name.includes('*') ? `'${name}'` : name}`;
-}
-
-export function describeReference(project: string, reference: Reference): string {
-  const command = grantCommand(project, reference);
-  return `use ${keyOf(reference)}${command === null ? '' : ` without \`${command}\``}`;
 }

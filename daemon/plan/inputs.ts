@@ -3,6 +3,7 @@ import { compareText } from '../../crdt/codec.ts';
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { decidedOf, type DecidedInputs } from '../../crdt/decided.ts';
+import { signOnSecretPrefix } from '../../crdt/files/secrets.ts';
 import { differsFromDefaults } from '../../crdt/kinds/lease.ts';
 import {
   listedIn,
@@ -33,7 +34,9 @@ export function decidedInputs(
   sha256: (bytes: Uint8Array) => Uint8Array,
 ): DecidedInputs {
   const declared = <K extends ObjectKind>(kind: K): readonly ObjectOf<K>[] =>
-    objectsToPlan(objectsOf(view, kind), view.problems, listedIn(committed ?? {}, kind));
+    objectsToPlan(objectsOf(view, kind), view.problems, listedIn(committed ?? {}, kind)).filter(
+      ({ name }) => kind !== 'secret' || !name.startsWith(signOnSecretPrefix),
+    );
   const held = leasesToPlan(view, declared('service'), committed);
   const numbers = numbersOf(held.services, view, committed?.numbers ?? []);
   const { services: resolved, ...lacking } = withGiven(

@@ -8,6 +8,7 @@ export { nowMs } from '../ui/data/clock.ts';
 export { discard, draft } from '../ui/data/drafts.ts';
 export { hasPermission, missingPermission } from '../ui/data/permissions.ts';
 export {
+  retryUntilSuccess,
   useAbortable,
   useAnswer,
   useLifetime,

@@ -64,7 +64,7 @@ export default section('cluster', {
   'oidc set': command({
     summary: 'Let people log in to the web UI through an OpenID Connect issuer',
     about:
-      'Run the command again to change a setting; the others are kept. Nobody can log in this way until `trellis oidc map` names a group.',
+      'Run the command again to change a setting; the others are kept, except that another issuer needs its secret again. An empty file removes the secret. Nobody can log in this way until `trellis oidc map` names a group.',
     ...setsUp,
     positionals: [{ name: 'ISSUER', param: 'url', max: 500 }],
     flags: [

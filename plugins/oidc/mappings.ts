@@ -1,23 +1,33 @@
 /** Maps the issuer's groups to permissions. Each mapping is a token that only hosts have. */
 import { compareText } from '../../crdt/codec.ts';
+import { signOnSecretPrefix } from '../../crdt/files/secrets.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import { clusterName } from '../../crdt/compose/project-name.ts';
 import { hex } from '../../crdt/ids.ts';
 import { invalid, refuse } from '../../daemon/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { callOf, notFound, permissionList, type ParamsOf } from '../../daemon/sdk/operations.ts';
-import {
-  changeSecrets,
-  createToken,
-  removeSecrets,
-  revokeToken,
-  rosterOf,
-} from '../tokens/service.ts';
+import { createToken, revokeToken, rosterOf } from '../tokens/service.ts';
 import type { default as commands, GroupMapping } from './commands.ts';
-import { oidcSecretPrefix } from './schema.ts';
 
 export function keySecretOf({ name }: Pick<GroupMapping, 'name'>): string {
-  return oidcSecretPrefix + name;
+  return signOnSecretPrefix + name;
+}
+
+/** Stores a secret of this plugin, or removes it if `value` is null. */
+export async function storeKey(
+  context: OperationContext,
+  name: string,
+  value: string | null,
+): Promise<void> {
+  const node = nodeOf(context);
+  if (value !== null)
+    await context.remote(
+      node.self.host,
+      callOf('secret/import', { secrets: { [name]: value }, noPlan: true }),
+    );
+  else if (node.envView().secrets.has(name))
+    await context.remote(node.self.host, callOf('secret/rm', { names: [name] }));
 }
 
 export function mappingsOf(context: OperationContext): readonly GroupMapping[] {
@@ -51,20 +61,17 @@ export async function mapGroup(
   const name = mappingName(env, group);
   if (mappingsOf(context).some((one) => one.group === group)) await revokeToken(context, name);
   const token = await createToken(context, name, { rights, group });
-  const secrets = { [keySecretOf({ name })]: token };
-  await changeSecrets(context, callOf('secret/import', { secrets })).catch(
-    async (error: unknown) => {
-      await revokeToken(context, name);
-      throw error;
-    },
-  );
+  await storeKey(context, keySecretOf({ name }), token).catch(async (error: unknown) => {
+    await revokeToken(context, name);
+    throw error;
+  });
 }
 
 export async function unmapGroup(context: OperationContext, group: string): Promise<void> {
   const mapping = mappingsOf(context).find((one) => one.group === group);
   if (mapping === undefined) throw notFound('mapped group', group, 'trellis oidc show');
   await revokeToken(context, mapping.name);
-  await removeSecrets(context, [keySecretOf(mapping)]);
+  await storeKey(context, keySecretOf(mapping), null);
 }
 
 /** A group can have any name, so a hash tells apart those that are spelled alike. */

@@ -1,7 +1,7 @@
 /** The OpenID Connect issuer of an environment, which only admins change. */
 import { z } from 'zod';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
-import { ownSecretPrefix } from '../../crdt/files/secrets.ts';
+import { signOnSecretPrefix } from '../../crdt/files/secrets.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 import { parseAs, type Parsed } from '../../crdt/shapes.ts';
@@ -28,9 +28,7 @@ declare module '../../crdt/plugin-schema.ts' {
   }
 }
 
-/** Starts the names of the client secret and of the groups' keys. */
-export const oidcSecretPrefix = `${ownSecretPrefix}oidc:`;
-export const clientSecretName = `${oidcSecretPrefix}client`;
+export const clientSecretName = `${signOnSecretPrefix}client`;
 
 export function issuerPut(issuer: Issuer | null): LeafPut {
   return { object: 'settings', pointer: '/oidc', value: issuer && JSON.stringify(issuer) };

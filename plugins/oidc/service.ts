@@ -1,21 +1,23 @@
 /** Tells the secrets plugin which hosts log people in. */
+import { signOnSecretPrefix, type Secret } from '../../crdt/files/secrets.ts';
 import type { HostId } from '../../crdt/ids.ts';
-import type { EnvView } from '../../crdt/model.ts';
-import type { PlanInputs } from '../../crdt/plan.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { EnvView, HostView } from '../../crdt/model.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import { isWitness } from '../../crdt/witness-hosts.ts';
-import { oidcSecretPrefix } from './schema.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 /** Any host may serve the web UI. Witnesses and rented hosts are less trusted, and get no keys. */
-export function signsForPeople(host: Parameters<typeof isWitness>[0]): boolean {
-  return !isWitness(host) && !isRented(host);
+export function signsForPeople(host: HostView): boolean {
+  return host.liveness !== 'left' && !isWitness(host) && !isRented(host);
 }
 
-export function oidcSecretsOf(
-  { secrets }: EnvView,
-  { hosts }: PlanInputs,
-  host: HostId,
-): readonly string[] {
-  if (!hosts.some((one) => one.id === host && signsForPeople(one))) return [];
-  return [...secrets.keys()].filter((name) => name.startsWith(oidcSecretPrefix));
+const keysIn = memoized(({ secrets }: EnvView): readonly Secret[] =>
+  [...secrets.values()].filter(({ name }) => name.startsWith(signOnSecretPrefix)),
+);
+
+export function signOnKeysOf(node: NodeApi, host: HostId): readonly Secret[] {
+  const keys = keysIn(node.envView());
+  const isSigner = (one: HostView): boolean => one.id === host && signsForPeople(one);
+  return keys.length > 0 && node.hosts().some(isSigner) ? keys : [];
 }

@@ -6,11 +6,10 @@ import { nodeOf, type OperationContext } from '../../daemon/operations/operation
 import { regularMembers } from '../../daemon/sdk/cluster.ts';
 import { editDocument, reportBypass } from '../../daemon/sdk/edits.ts';
 import { addressPort } from '../../daemon/sdk/network.ts';
-import { assertLevelEverywhere, callOf, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { assertLevelEverywhere, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { hostFactOf } from '../../daemon/sdk/services.ts';
-import { changeSecrets, removeSecrets } from '../tokens/service.ts';
 import type { default as commands, OidcStatus } from './commands.ts';
-import { mappingsOf, unmapGroup } from './mappings.ts';
+import { mappingsOf, storeKey, unmapGroup } from './mappings.ts';
 import { clientSecretName, issuerPut, oidcLevel, type Issuer } from './schema.ts';
 import { signsForPeople } from './service.ts';
 
@@ -34,26 +33,22 @@ export async function setIssuer(
   };
   const { declaredUrl } = await import('./issuer.ts');
   const issuer = { ...wanted, url: await declaredUrl(wanted, context.signal) };
-  const isOtherClient = before?.url !== issuer.url || before.clientId !== clientId;
   if (before !== undefined && before.url !== issuer.url && mappingsOf(context).length > 0)
     refuse(
       `groups of ${before.url} are mapped, and the same names could mean other people at ${issuer.url}`,
       'run `trellis oidc off` first',
     );
   const clientSecret = given.clientSecret?.trim();
-  if (clientSecret)
-    await changeSecrets(
-      context,
-      callOf('secret/import', { secrets: { [clientSecretName]: clientSecret } }),
-    );
-  else if (isOtherClient || clientSecret === '') await removeSecrets(context, [clientSecretName]);
+  // The secret of one issuer is never sent to another.
+  if (clientSecret !== undefined || before?.url !== issuer.url)
+    await storeKey(context, clientSecretName, clientSecret || null);
   await editDocument(context, { message: `oidc: set ${issuer.url}`, puts: [issuerPut(issuer)] });
   reportBypass(context, 'changed the issuer for single sign-on');
 }
 
 export async function turnOff(context: OperationContext): Promise<void> {
   for (const { group } of mappingsOf(context)) await unmapGroup(context, group);
-  await removeSecrets(context, [clientSecretName]);
+  await storeKey(context, clientSecretName, null);
   if (nodeOf(context).envView().oidcIssuer !== undefined)
     await editDocument(context, { message: 'oidc: off', puts: [issuerPut(null)] });
 }

@@ -1,6 +1,6 @@
 /** Finds what projects got before resources had owners, and what their limited operators could not add today. */
 import { Owners } from '../../crdt/privileges/owners.ts';
-import { grantCommand, ProjectScope } from '../../crdt/privileges/project-scope.ts';
+import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { envDoc } from '../../daemon/operations/operation.ts';
 import type { Check } from '../../daemon/operations/operation-hooks.ts';
@@ -20,11 +20,12 @@ export function keptReferences(node: NodeApi): Symptoms {
   const owners = new Owners(document, projects);
   const found = projects.flatMap((project) => {
     const earlier = new ProjectScope([project], document, { owners, checksOwners: false });
-    return new ProjectScope([project], document, { owners })
+    const scope = new ProjectScope([project], document, { owners });
+    return scope
       .keptReferences()
       .filter(({ reference }) => earlier.mayUse(project, reference))
       .map(({ kind, name, reference }) => {
-        const [used, command] = [reference.join(' '), grantCommand(project, reference)];
+        const [used, command] = [reference.join(' '), scope.grantCommand(project, reference)];
         return {
           subject: `${kind} ${name} ${used}`,
           text: `${kind} ${name} uses ${used}, which project ${project} does not own; it keeps working, but the project's tokens and limited operators could not add it again`,

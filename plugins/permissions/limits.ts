@@ -11,7 +11,7 @@ import {
 import { listed } from '../../crdt/listed.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { repositoryOf } from '../../crdt/privileges/project-claims.ts';
-import { describeReference, ProjectScope } from '../../crdt/privileges/project-scope.ts';
+import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
@@ -85,7 +85,7 @@ export class Limits {
   image(name: string): void {
     this.require(
       this.scope.ownsImage(name),
-      describeReference(this.scope.projects[0]!, ['image', name]),
+      this.scope.describe(this.scope.projects[0]!, ['image', name]),
     );
     this.require(
       !this.scope.othersImages().includes(name),
@@ -147,7 +147,7 @@ export async function checkFile(
   );
   for (const image of imagesOf(file.services)) {
     if (scope.ownsImage(image) || (await mayRun(context, image, imagesOf(own)))) continue;
-    const action = describeReference(scope.projects[0]!, ['image', image]);
+    const action = scope.describe(scope.projects[0]!, ['image', image]);
     limits.require(false, `${action}, because no registry offers ${image} to everyone`);
   }
   return null;

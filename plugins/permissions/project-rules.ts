@@ -1,4 +1,5 @@
 /** The operations that an operator who is limited to projects may call. Every edit is checked separately, on all hosts. */
+import { readSiteName } from '../../crdt/addresses/site-name.ts';
 import { importsDirectory } from '../../crdt/compose/imported-paths.ts';
 import { hostSpecificPaths } from '../../crdt/compose/pinning.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
@@ -139,7 +140,14 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
       return site;
     },
   },
-  'site/add': { check: (limits, { service }) => limits.selection({ service }), plans: true },
+  'site/add': {
+    check: (limits, { service, domain, site }) => {
+      const read = readSiteName(domain ?? site ?? '');
+      const existing = 'name' in read ? limits.node.envView().sites.get(read.name) : undefined;
+      limits.selection({ service: service ?? existing?.service });
+    },
+    plans: true,
+  },
   'site/rm': { plans: true },
   'site/hash-password': open,
   'lb/look': step,

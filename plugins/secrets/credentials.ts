@@ -21,7 +21,6 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
 import { secretOf } from '../notifications/schema.ts';
 import { isContainer } from '../../crdt/containers/host-services.ts';
-import { oidcSecretsOf } from '../oidc/service.ts';
 import { automationSecretsOf } from '../tokens/service.ts';
 
 /** Lists the images that hosts pull themselves because the cluster does not store them, also for a rollback. */
@@ -62,7 +61,6 @@ export function credentialsOfHost(
     ...repositorySecretsOf(inputs, host),
     ...channelSecretsOf(inputs, host),
     ...automationSecretsOf(view, inputs, host),
-    ...oidcSecretsOf(view, inputs, host),
   ];
   const others = named.flatMap((one) => view.secrets.get(one) ?? []);
   return [...new Set([...ofRegistries, ...ofHook, ...others])];

@@ -1,7 +1,7 @@
 /** Lets other plugins change a project without a person, through a token that is limited to it and stored as a secret. */
 import type { Credential } from '../secrets-api.ts';
 import { clusterName } from '../../crdt/compose/project-name.ts';
-import { ownSecretPrefix } from '../../crdt/files/secrets.ts';
+import { ownSecretPrefix, signOnSecretPrefix } from '../../crdt/files/secrets.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isOnline, type EnvView, type HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
@@ -49,7 +49,9 @@ export function automationSecretsOf(
   inputs: PlanInputs,
   host: HostId,
 ): readonly string[] {
-  const names = [...secrets.keys()].filter((name) => name.startsWith(ownSecretPrefix));
+  const names = [...secrets.keys()].filter(
+    (name) => name.startsWith(ownSecretPrefix) && !name.startsWith(signOnSecretPrefix),
+  );
   if (names.length === 0 || sendersOf(inputs, {}).some(({ id }) => id === host)) return names;
   const hasRole = inputs.hosts.some(({ id, roles }) => id === host && roles.length > 0);
   return names.filter((name) => hasRole && name.startsWith(automationSecret('webhook', '')));
@@ -110,20 +112,15 @@ export async function removeAutomation(
   name: string,
   more: readonly string[] = [],
 ): Promise<void> {
+  const names = [automationSecret('token', name), ...more].filter((one) =>
+    nodeOf(context).envView().secrets.has(one),
+  );
   if (hasToken(context, name)) await revokeToken(context, name);
-  await removeSecrets(context, [automationSecret('token', name), ...more]);
-}
-
-export async function removeSecrets(
-  context: OperationContext,
-  all: readonly string[],
-): Promise<void> {
-  const names = all.filter((one) => nodeOf(context).envView().secrets.has(one));
   if (names.length > 0) await changeSecrets(context, callOf('secret/rm', { names }));
 }
 
 /** Hosts receive credentials without a plan, so a missing approval is only reported. */
-export async function changeSecrets(context: OperationContext, call: TypedCall): Promise<void> {
+async function changeSecrets(context: OperationContext, call: TypedCall): Promise<void> {
   await context.remote(nodeOf(context).self.host, call).catch((error: unknown) => {
     if (asClusterError(error).code !== 'APPROVAL_NEEDED') throw error;
     context.progress(reasonOf(error));

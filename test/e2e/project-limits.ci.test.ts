@@ -12,6 +12,7 @@ import {
   type ForeignReference,
 } from '../testbed/foreign-references.ts';
 import { forgeLogin, startForge, type Forge } from '../testbed/forge.ts';
+import { GuideShell } from '../testbed/guide-shell.ts';
 import { httpsClient, type Send } from '../testbed/https-client.ts';
 import { webImage } from '../testbed/image.ts';
 import { clientId, clientSecret } from '../testbed/oidc-issuer.mjs';
@@ -368,10 +369,13 @@ files: { blog.ini: { content: ${mark} } }' >/root/files.yaml; trellis apply -f /
     });
     await eventually(() => issuer.log().includes(':9443'), { withinMs: 30_000 });
     cluster.bed.host(0).writeFile('/root/issuer.crt', options.tls.cert);
-    const set = `echo '${clientSecret}' | trellis oidc set https://${forge.host.ip}:9443/ --client-id ${clientId} --client-secret-file -`;
+    const set = `echo outdated | trellis oidc set https://${forge.host.ip}:9443/ --client-id ${clientId} --client-secret-file -`;
     await expect(onHost(set)).rejects.toThrow('certificate is not trusted');
     expect(await onHost(`${set} --ca-file /root/issuer.crt`)).toContain(`${origin}/ui/login`);
-    await onHost('trellis oidc map shop-team --project shop');
+    const guide = new GuideShell('single-sign-on', cluster.bed.host(0));
+    guide.values['https://auth.example.com'] = `https://${forge.host.ip}:9443`;
+    guide.save('secret.txt', `\ufeff${clientSecret}\r\n`);
+    expect(await guide.through('shop-team')).toContain('oidc-prod-shop-team');
     before = await configuration(0);
     await eventually(
       async () => JSON.stringify(await cluster.ask(1, 'oidc/show')).includes('shop-team'),

@@ -222,15 +222,34 @@ test("a group's key is not accepted for another group", async () => {
 });
 
 test('removing a mapping on another host ends its logins, and keeps its changes', async () => {
-  const call = await callerOf((await logIn('ann')).page);
+  const { page } = await logIn('ann');
+  const call = await callerOf(page);
   await world.call('oidc/unmap', { group: '/Ops Team' }, { host: 1 });
   await expect
     .poll(() => call('service/ls'), { timeout: 20_000 })
     .toMatchObject({ error: { code: 'LOGIN_REQUIRED' } });
   expect(JSON.stringify(await world.call('history/ls'))).toContain('ann<b>');
-  expect(await (await callerOf((await logIn('ann')).page))('operator/whoami')).toMatchObject({
+  await page.getByRole('heading', { name: 'Session ended' }).waitFor();
+  await press(page, /^Continue with/);
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  expect(await (await callerOf(page))('operator/whoami')).toMatchObject({
     rights: [{ right: 'viewer' }],
   });
+});
+
+test('a mapping is no part of a plan that awaits approval, and survives its withdrawal', async () => {
+  world.addOperator('ben', [{ right: 'operator' }]);
+  const idOf = (work: Promise<unknown>) =>
+    work.then(
+      () => 'deployed',
+      (error) => error.details.id as string,
+    );
+  const id = await idOf(world.call('env/set', { key: 'approval', value: 'plans' }));
+  await world.call('plan/approve', { id }, { operator: 'ben' });
+  const pending = await idOf(world.call('service/restart', { service: 'blog-web' }));
+  await world.call('oidc/map', { group: 'sales', right: 'viewer' });
+  await world.call('plan/withdraw', { id: pending });
+  expect(await (await callerOf((await logIn('dee')).page))('service/ls')).toHaveLength(2);
 });
 
 test('a passphrase works while the issuer is down', async () => {
@@ -238,6 +257,7 @@ test('a passphrase works while the issuer is down', async () => {
   const { page } = await visit();
   await press(page, /^Continue with/);
   expect(await refusal(page)).toContain('the issuer refused the connection');
+  await page.getByLabel('Operator').fill('anna');
   await page.getByLabel('Passphrase').fill(passphrase);
   await press(page, /^Log in$/);
   expect(await (await callerOf(page))('oidc/off')).toMatchObject({ issuer: null });

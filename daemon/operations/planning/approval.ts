@@ -2,6 +2,7 @@
  * Finds the changes that await a second operator's approval, and signs requests for them. `approval-commands.ts` has
  * the commands, and every host enforces the result in `replication/plans/plan-validator.ts`.
  */
+import { signOnSecretPrefix } from '../../../crdt/files/secrets.ts';
 import { forbidden } from '../environments/access.ts';
 import {
   approvalCountersPointer,
@@ -76,8 +77,16 @@ function changesIn(
 ): Pending['changes'] {
   const services = [...inputs.services, ...(node.committedPlan()?.inputs.services ?? [])];
   const images = new Set(services.map(({ image }) => image));
+  const document = node.reader(envDoc(node));
+  const isSignOnKey = ({ object, pointer }: Field): boolean => {
+    const [kind, name] =
+      object === 'names'
+        ? segmentsOf(pointer)
+        : ['/kind', '/name'].map((at) => document.leaf(object, at));
+    return kind === 'secret' && String(name).startsWith(signOnSecretPrefix);
+  };
   const isPlanned = (field: Field): boolean => {
-    if (field.object !== 'settings') return !isFreeze(field);
+    if (field.object !== 'settings') return !isFreeze(field) && !isSignOnKey(field);
     const [group, name = ''] = segmentsOf(field.pointer);
     if (group === 'images' || group === 'exposed') return images.has(name);
     return group === 'numbers' || group === 'addresses' || field.pointer === approvalPointer;

@@ -1,7 +1,15 @@
 /** Offers single sign-on in the login form, and completes it when the issuer sends the browser back. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import { basePath, begin, call, go, useAnswer, useRequest } from '../../../daemon/sdk/ui-data.ts';
+import {
+  basePath,
+  begin,
+  call,
+  go,
+  retryUntilSuccess,
+  useAbortable,
+  useRequest,
+} from '../../../daemon/sdk/ui-data.ts';
 import { Problem } from '../../../daemon/sdk/ui-parts.ts';
 import { formatRights } from '../../../daemon/ui/parts/format.ts';
 import type { GroupMapping } from '../commands.ts';
@@ -49,9 +57,14 @@ async function finish(): Promise<readonly GroupMapping[]> {
 }
 
 export default function SingleSignOn() {
-  const issuer = useAnswer('oidc/offer', {}).answer.value?.issuer;
+  const issuer = useSignal<string | null>(null);
   const choices = useSignal<readonly GroupMapping[]>([]);
   const { problem, isBusy, attempt } = useRequest();
+  // `useAnswer` would make no request after a session has ended.
+  useAbortable(async (signal) => {
+    const offer = await retryUntilSuccess(() => call('oidc/offer', {}, { signal }), signal);
+    issuer.value = offer?.issuer ?? null;
+  }, []);
   useEffect(() => {
     if (location.href.startsWith(`${redirectUri}?`))
       void attempt(async () => void (choices.value = await finish()));
@@ -71,7 +84,9 @@ export default function SingleSignOn() {
       {problem.value !== null && <Problem text={problem.value} />}
       {choices.value.length > 0 && <p>You are in several groups. Choose one for this login.</p>}
       {choices.value.map(({ group, rights }) => button(`${group}: ${formatRights(rights)}`, group))}
-      {issuer && choices.value.length === 0 && button(`Continue with ${issuer}`)}
+      {issuer.value !== null &&
+        choices.value.length === 0 &&
+        button(`Continue with ${issuer.value}`)}
     </>
   );
 }

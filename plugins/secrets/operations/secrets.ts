@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { secretsInTexts } from '../../../crdt/file/templates.ts';
-import { secretNameError, type Secret } from '../../../crdt/files/secrets.ts';
+import { secretNameError, type Secret, signOnSecretPrefix } from '../../../crdt/files/secrets.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
@@ -129,7 +129,8 @@ export const secretOperations: readonly Operation[] = [
       );
     const message = `remove secret ${firstOf(names)}`.slice(0, 400);
     const actions = names.map((name) => `remove secret ${name}`);
-    return editAndPlan(context, { ...given, actions }, { message, puts });
+    const noPlan = names.every((name) => name.startsWith(signOnSecretPrefix));
+    return editAndPlan(context, { ...given, actions, noPlan }, { message, puts });
   }),
 ];
 

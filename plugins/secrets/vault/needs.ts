@@ -5,14 +5,16 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { CommittedPlan, NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { secretsByRole, secretsOfHost } from '../../../daemon/sdk/plan.ts';
 import { entryIdOf } from './entry.ts';
+import { signOnKeysOf } from '../../oidc/service.ts';
 import { credentialsOfHost } from '../credentials.ts';
 
-/** Lists the secrets that the committed plan gives to a host, including those that have no value yet. */
+/** Lists the secrets that a host needs for the committed plan and for logins, including those that have no value yet. */
 export function secretsFor(node: NodeApi, host: HostId): readonly SecretRef[] {
   const committed = node.committedPlan();
-  if (committed?.isAccepted !== true) return [];
+  const keys = signOnKeysOf(node, host).map(refTo);
+  if (committed?.isAccepted !== true) return keys;
   const credentials = credentialsOfHost(node.envView(), committed.inputs, host);
-  return [...secretsOfHost(committed.inputs, host), ...credentials.map(refTo)];
+  return [...secretsOfHost(committed.inputs, host), ...credentials.map(refTo), ...keys];
 }
 
 export function entriesFor(node: NodeApi, host: HostId): ReadonlyMap<string, SecretRef> {

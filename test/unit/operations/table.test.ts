@@ -102,6 +102,8 @@ const clientFlags = new Set([
   'apply --build-cpu',
   'apply --build-memory',
   'git add --credentials-file',
+  'oidc set --client-secret-file',
+  'oidc set --ca-file',
   'forward --address',
   'plan --verbose',
   'passphrase-file',

@@ -39,6 +39,11 @@ test('a finding lists what a limited operator could not add again, with the gran
   world.pass(3_000);
   expect(JSON.stringify(await world.call('cluster/findings'))).toContain('foreign-resource:');
   await world.call('service/update', { service: 'shop-web', variables: { A: 'b' } }, ben);
+  const change = { timeoutMs: 1_000, dryRun: true, sticky: true };
+  await world.call('site/add', { site: 'blog.example.test/login', ...change }, ben);
+  await expect(
+    world.call('site/add', { site: 'blog.example.test', ...change }, ben),
+  ).rejects.toThrow('access service blog-web');
   await world.call('project/grant', {
     project: 'shop',
     domain: ['blog.example.test/login'],

@@ -107,7 +107,7 @@ const storage = (id: string, name: string, source: string, leaves: Leaves = {}) 
 
 test.each<[string, LeafPut[], LeafPut[]?]>([
   ['use domain old.example.test', site('old.example.test')],
-  ['use domain ui.example.test/ui', site('ui.example.test/ui')],
+  ['use domain ui.example.test/ui, because the web UI', site('ui.example.test/ui')],
   ['use domain a.blog.test', site('a.blog.test')],
   ['use image payroll', put('a', { '/image': 'docker.io/library/payroll:latest' })],
   ['replace image payroll', put('settings', { '/images/payroll': null })],
