@@ -1,5 +1,6 @@
 /** The deployments whose images are being built. They get a record only with their outcome, which saves an edit. */
 import { z } from 'zod';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 import { hex } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
@@ -54,9 +55,12 @@ export function buildOf(node: NodeApi, project: string): (Build & { host: HostVi
   return node
     .hosts()
     .filter(isOnline)
-    .flatMap((host) =>
-      (node.fact(buildsTopic, host.node)?.value.builds ?? []).map((one) => ({ ...one, host })),
-    )
+    .flatMap((host) => {
+      const fact = node.fact(buildsTopic, host.node);
+      // Other hosts keep the fact of a daemon that has restarted since.
+      if (fact === null || fact.run < (node.fact(hostTopic, host.node)?.run ?? 0)) return [];
+      return fact.value.builds.map((one) => ({ ...one, host }));
+    })
     .filter((one) => one.project === project)
     .toSorted((a, b) => b.atMs - a.atMs)[0];
 }

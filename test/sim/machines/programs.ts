@@ -76,11 +76,11 @@ export const programs: Readonly<Record<string, Program>> = {
   stat: () => 'ext2/ext3',
 };
 
-/** Only a deployment from Git starts Node.js directly. */
+/** Only a deployment from Git starts Node.js directly. Like every simulated `apply`, it must not store images. */
 async function runCli(invocation: Invocation): Promise<number> {
   const [{ args, env }, parent] = [invocation, current()];
   const { runCommand } = await import('./trellis.ts');
-  const { code, stdout } = await runCommand(parent.machine, args.slice(2), {
+  const { code, stdout } = await runCommand(parent.machine, [...args.slice(2), '--no-push'], {
     input: '',
     limitMs: 600_000,
     env,
