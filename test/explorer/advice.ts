@@ -2,7 +2,7 @@
 import type { Finding } from '../../daemon/health/findings/finding.ts';
 import type { Client } from './client.ts';
 import type { CommandResult } from './cluster.ts';
-import { act } from './faults.ts';
+import { act, isolate } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { definitionOf, mayRun, runCommand } from './run-command.ts';
 import type { Run } from './run.ts';
@@ -187,8 +187,9 @@ async function readRunningDisks({ state, cluster }: Run, env: string): Promise<r
   return disks.flatMap(({ writes }) => writes);
 }
 
-/** Hosts that were declared dead return while the survivor is online, as the manual requires. */
+/** Hosts that were declared dead return while they can reach the survivor, as the manual requires. */
 async function bringBack(run: Run, env: string): Promise<void> {
+  await isolate(run, []);
   for (const host of run.state.members(env)) await act(run, host, 'power on');
   await run.wait(3_000);
 }

@@ -2,6 +2,7 @@
  * The Data identity check for one project: its database reads the data that it read before, unless a command with `--yes`
  * has named that data. Each reply says which edits the database was deployed with, and so which data it must have.
  */
+import { updateDefaults } from '../../crdt/kinds/update.ts';
 import { dataOf, mayBeUndone, type Data, type Edit } from './edits.ts';
 import type { Project } from './projects.ts';
 import { Violation } from './state.ts';
@@ -61,8 +62,11 @@ export class DataIdentity {
     this.edits = edits;
     if (before?.id === this.data?.id) return;
     const hadData = this.#writtenMs <= this.#requestedMs;
+    // A version that another one replaces before its rollout is over is not the one that a rollback returns to.
+    const isSuperseded = hadData && this.#requestedMs - this.#writtenMs < updateDefaults.watchMs;
+    const isUndone = isSuperseded && this.#lastUsed?.left.id === this.data?.id;
     this.#writtenMs = Number.POSITIVE_INFINITY;
-    if (before === null || mayReturn) return;
+    if (before === null || mayReturn || isUndone) return;
     const consent =
       this.#consents.find(({ text }) => text !== null && isNamed(before, text)) ??
       this.#consents.findLast(({ text }) => text === null);
