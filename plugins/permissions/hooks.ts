@@ -12,6 +12,7 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { overlapsIn } from './overlaps.ts';
 import { keptReferences } from './kept-references.ts';
+import { refuseNestingInRollout } from './mount-changes.ts';
 import { checkFile } from './limits.ts';
 
 const pathsMax = 64;
@@ -66,6 +67,7 @@ export default defineHooks({
   prepareApply: checkFile,
   beforeEdit: (context, edit) => {
     refuseNewOverlap(nodeOf(context), edit.puts);
+    if (context.scope !== undefined) refuseNestingInRollout(nodeOf(context), edit.puts);
     return edit;
   },
   checks: [

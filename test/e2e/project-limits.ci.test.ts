@@ -29,7 +29,7 @@ const call = (name: string, params: object = {}, { token } = made) =>
   send(`POST /api/v1/${name}`, { authorization: `Bearer ${token}` }, params);
 /** Runs a command on a machine outside the cluster, which has only the two variables. */
 const job = (line: string, { token } = made) =>
-  forge.host.mustExec(`cd /root/shop; ${line} 2>&1`, {
+  forge.host.mustExec(`mkdir -p /root/shop; cd /root/shop; ${line} 2>&1`, {
     env: { TRELLIS_TOKEN: token, TRELLIS_HOST: '10.44.0.1' },
     timeoutMs: 120_000,
   });
@@ -428,8 +428,8 @@ describe('a token that deploys', { timeout: 240_000 }, () => {
     forge.host.writeFile('/root/lab/compose.yaml', `services: { ${service} }\nvolumes: { data: }`);
     return job(`cd ../lab; trellis apply --yes --prune ${flags}`, token);
   };
-  const subpath = (name: string, part: string) =>
-    `${name}: { image: '${image}', volumes: [{ type: volume, source: data, target: /x, volume: { subpath: ${part} } }] }`;
+  const subpath = (name: string, part: string, more = '') =>
+    `${name}: { image: '${image}', volumes: [{ type: volume, source: data, target: /x, volume: { subpath: ${part} } }], ${more} }`;
   const whole = (more = '') => `app: { image: '${image}', volumes: ['data:/data'], ${more} }`;
   const reported = (text: string) =>
     eventually(async () => (await onHost('trellis ps --json')).includes(text), {
@@ -443,22 +443,29 @@ describe('a token that deploys', { timeout: 240_000 }, () => {
     await job('trellis exec lab-app -- ln -s /srv/trellis/blog /data/link', token);
     await deploy(subpath('app', 'link'), '');
     await reported('resolves to /srv/trellis/blog, which is outside its storage');
+    await deploy(whole(), '--overwrite --watch 0s');
   });
 
-  test('cannot mount a directory while a container that is stopping could replace it', async () => {
-    const stubborn =
-      "init: false, stop_grace_period: 20s, command: [sh, -c, 'trap : TERM; while :; do serve; done']";
-    await deploy(whole(stubborn), '--overwrite --watch 0s');
-    await deploy(subpath('next', 'inner'), '');
-    await reported('while a container of lab-app mounts');
-    await eventually(
-      () =>
-        job('trellis exec lab-next -- ls /x', token).then(
-          () => true,
-          () => false,
-        ),
-      { withinMs: 90_000 },
+  test('splits a shared volume into directories only while the project is stopped', async () => {
+    await deploy(
+      `${whole()}, next: { image: '${image}', volumes: ['data:/data'] }`,
+      '--overwrite --watch 0s',
     );
+    const split = `${subpath('app', 'one')}, ${subpath('next', 'two', 'depends_on: [app]')}`;
+    await expect(deploy(split)).rejects.toThrow('stop the project first');
+    await job('trellis project stop lab --wait', token);
+    await deploy(split);
+    await job('trellis project start lab --watch 0s', token);
+  });
+
+  test('cannot mount a volume while a version that was rolled back mounts a directory in it', async () => {
+    const failing = `next: { image: '${image}', command: ['false'] }`;
+    await expect(deploy(`${subpath('app', 'one')}, ${failing}`, '--watch 3s')).rejects.toThrow(
+      'previous version',
+    );
+    await deploy(`${whole()}, ${failing}`, '--overwrite');
+    await reported('because one could replace the other with a link');
+    await job('trellis project stop lab', token);
   });
 
   test('cannot run an image that only the engine has, or that an admin has pushed', async () => {

@@ -150,6 +150,7 @@ function samplesOf(file: string): Readonly<Record<string, Sample>> {
       fields: 'tls: blog-cert',
       refusal: 'use certificate blog-cert',
       compose: site('tls: blog-cert'),
+      composeRefusal: 'no certificate named blog-cert',
     },
     'site forwardAuth': {
       fields: "forwardAuth: 'http://blog-web:80/verify'",
