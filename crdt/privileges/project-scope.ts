@@ -159,7 +159,7 @@ export class ProjectScope {
   grantCommand(project: string, [kind, given]: Reference): string | null {
     const flag = kind === 'dependency' ? 'service' : kind;
     if (kind === 'service' || !grantKinds.some((one) => one === flag)) return null;
-    if (kind === 'domain' && this.#owners.hasWebUi(domainOf(given))) return null;
+    if (kind === 'domain' && this.#domainObstacle(domainOf(given)) !== null) return null;
     const name = kind === 'image' ? repositoryOf(given) : given;
     return `trellis project grant ${project} --${flag} ${name.includes('*') ? `'${name}'` : name}`;
   }
@@ -167,7 +167,9 @@ export class ProjectScope {
   describe(project: string, reference: Reference): string {
     const [action, command] = [`use ${keyOf(reference)}`, this.grantCommand(project, reference)];
     if (command !== null) return `${action} without \`${command}\``;
-    return reference[0] === 'domain' ? `${action}, because the web UI has that domain` : action;
+    return reference[0] === 'domain'
+      ? `${action}, because ${this.#domainObstacle(domainOf(reference[1]))}`
+      : action;
   }
 
   #isOurs({ owner }: Ownership): boolean {
@@ -186,16 +188,34 @@ export class ProjectScope {
   /** A site on a domain shares cookies and scripts with the domain's other sites, whatever its path. */
   #mayUseDomain(project: string, site: string): boolean {
     const domain = domainOf(site);
-    const wildcard = domain.replace(/^[^.]+/, '*');
+    const wildcard = wildcardOf(domain);
     const isGranted = (name: string): boolean => this.#isGranted(project, 'domain', name);
     if (!this.#checksOwners) return [site, domain, wildcard].some(isGranted);
-    if (this.#owners.hasWebUi(domain)) return false;
+    if (this.#domainObstacle(domain) !== null) return false;
     if (isGranted(site) || isGranted(domain)) return true;
     const records = this.#owners.of('domain');
     const isTaken = (one: Ownership): boolean =>
       !this.#isOurs(one) &&
       (domainOf(one.name) === domain || (one.isUsed && one.name === wildcard));
     return isGranted(wildcard) && !records.some(isTaken);
+  }
+
+  /** Returns why no grant can give a domain to the projects, or null. */
+  #domainObstacle(domain: string): string | null {
+    if (this.#owners.hasWebUi(domain)) return 'the web UI has that domain';
+    const records = this.#owners.of('domain');
+    // A wildcard site gets every request that no other site matches.
+    const isMatched = (name: string): boolean =>
+      records.some((one) => one.isUsed && one.name === name);
+    const caught = records.find(
+      (one) =>
+        !this.#isOurs(one) &&
+        wildcardOf(domainOf(one.name)) === domain &&
+        !isMatched(domainOf(one.name)),
+    );
+    return caught === undefined
+      ? null
+      : `it would get requests for ${domainOf(caught.name)}, which has another owner`;
   }
 
   /** Whether a registry's image is public cannot be read from the configuration, so the host that signs checks that. */
@@ -259,6 +279,10 @@ export class ProjectScope {
       (group === 'deployments' && this.projects.includes(name));
     return isOwn ? [] : [`change the setting ${pointer}`];
   }
+}
+
+function wildcardOf(domain: string): string {
+  return domain.replace(/^[^.]+/, '*');
 }
 
 function activeReferences(leaves: LeafMap): readonly Reference[] {

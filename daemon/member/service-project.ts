@@ -1,5 +1,6 @@
 /** Tells the checks on a host which project a container belongs to. */
 import { commandSource } from '../../crdt/kinds/object.ts';
+import { levelOf, ownersLevel } from '../../crdt/levels.ts';
 import { nestedPaths } from '../../crdt/privileges/nested-mounts.ts';
 import type { ServiceProject } from '../../plugins/api.ts';
 import type { LocalMember } from './local-member.ts';
@@ -11,7 +12,9 @@ export function serviceProject(
   const planned = node.committedPlan()?.inputs.services.find(({ name }) => name === service);
   const { source: name = commandSource } = planned ?? {};
   if (name === commandSource) return null;
-  if (!roster.limitedProjects(node.env).includes(name)) return { name, mayNestMounts: true };
+  const isChecked = levelOf(node.envView().needs) >= ownersLevel;
+  if (!isChecked || !roster.limitedProjects(node.env).includes(name))
+    return { name, mayNestMounts: true };
   const document = node.reader(`env/${node.env}`);
   const objects = [...document.objectIds()].flatMap((id) =>
     document.leaf(id, '/source') === name || document.leaf(id, '/kind') === 'storage'

@@ -403,6 +403,13 @@ describe('logins take marked values', () => {
       { code: secret('wrong operator code'), passphrase },
       'OPERATOR_CODE_REFUSED',
     );
+    const issuer = { url: 'http://127.0.0.1:1', clientId: 'trellis' };
+    await send(admin, 'oidc/set', { ...issuer, clientSecret: secret('client secret') }, 'CONFLICT');
+    const response = {
+      secret: 'a'.repeat(43),
+      url: `https://a.test/?code=${secret('issuer code')}`,
+    };
+    await send(anyone, 'oidc/finish', response, 'SIGN_ON_REFUSED');
     const { url } = await cluster.ask<Fields>(0, 'operator/link');
     const link = { code: markers.add('login link', url.split('#code=')[1]!) };
     markers.add('token of a link', ((await anyone.call('operator/redeem', link)) as Fields).token);

@@ -126,7 +126,7 @@ export class ContainerResources {
     if (nested !== null)
       throw conflict(
         `${this.networks.hostName} ${nested}`,
-        `it starts when that container has stopped; if it does not stop, run \`trellis project stop ${project?.name}\` before you change the mounts`,
+        `run \`trellis project stop ${project?.name}\`, and mount only the inner directory, or the outer one read-only`,
       );
     // Configuration files come first, because they are quick to write and initializing a storage is not.
     for (const source of this.#sources.toReversed())

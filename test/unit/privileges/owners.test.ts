@@ -108,6 +108,12 @@ const storage = (id: string, name: string, source: string, leaves: Leaves = {}) 
 test.each<[string, LeafPut[], LeafPut[]?]>([
   ['use domain old.example.test', site('old.example.test')],
   ['use domain ui.example.test/ui, because the web UI', site('ui.example.test/ui')],
+  ['would get requests for old.example.test', site('*.example.test')],
+  [
+    'would get requests for old.example.test',
+    site('*.example.test'),
+    put('d', { '/name': 'old.example.test/app', '/deleted': false }),
+  ],
   ['use domain a.blog.test', site('a.blog.test')],
   ['use image payroll', put('a', { '/image': 'docker.io/library/payroll:latest' })],
   ['replace image payroll', put('settings', { '/images/payroll': null })],
@@ -150,6 +156,11 @@ test('every host accepts free names, exact grants, and what the project had befo
       .replica.documents.document('env/prod')
       .leaf('a'.repeat(16) as never, '/image'),
   ).toBe('payroll');
+});
+
+test('a wildcard site is accepted if the domains of others have sites for all of their paths', async () => {
+  const { operator } = await limited(knownLevel, put('d', { '/deleted': false }));
+  expect(await operator(site('*.example.test'))).toHaveProperty('hash');
 });
 
 test('at the previous level, a host refuses to sign such an edit, but accepts it from the previous release', async () => {
