@@ -1,10 +1,10 @@
 /** The deployments whose images are being built. They get a record only with their outcome, which saves an edit. */
 import { z } from 'zod';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 import { hex } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import { flagOrFalse, listOf, numberOrZero, textOrEmpty, textOrNull } from '../../crdt/shapes.ts';
+import { isOfEarlierRun } from '../exclusive/storage-facts.ts';
 import type { NodeApi } from '../node-api.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../operations/operation.ts';
 import type { Timer } from '../ports.ts';
@@ -58,7 +58,7 @@ export function buildOf(node: NodeApi, project: string): (Build & { host: HostVi
     .flatMap((host) => {
       const fact = node.fact(buildsTopic, host.node);
       // Other hosts keep the fact of a daemon that has restarted since.
-      if (fact === null || fact.run < (node.fact(hostTopic, host.node)?.run ?? 0)) return [];
+      if (fact === null || isOfEarlierRun(node, fact)) return [];
       return fact.value.builds.map((one) => ({ ...one, host }));
     })
     .filter((one) => one.project === project)

@@ -13,7 +13,7 @@ import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
 import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
 import { envDoc } from '../../daemon/operations/operation.ts';
-import { totpRequirement } from '../../daemon/sdk/trust.ts';
+import { totpRequirement, type RosterAccess } from '../../daemon/sdk/trust.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { vaultKey } from '../secrets/service.ts';
 import type { BackupAnswer } from './answers.ts';
@@ -70,23 +70,7 @@ export async function createBackup(
     createdMs: clock.wallMs(),
     fields: fieldsOf(node.reader(envDoc(node)), images),
     totpRequirement: totpRequirement(node.reader('cluster')),
-    operators: roster
-      .operators()
-      .map(({ name, publicKey, sealed, totp, isToken, expiresAt, group }) => {
-        const rights = roster
-          .rightsOf(hex(publicKey))
-          .map(({ env, ...right }) => (env === null ? right : { ...right, env }));
-        if (isToken)
-          return {
-            name,
-            publicKey,
-            rights,
-            isToken,
-            ...(expiresAt && { expiresAt }),
-            ...(group && { group }),
-          };
-        return { name, publicKey, sealed, rights, ...(totp && { totp }) };
-      }),
+    operators: operatorsOf(roster),
     hosts: [...envMembers(node), ...awaitedHosts(node)]
       .filter(({ meta }) => !isHeld(meta))
       .map(({ name, roles, meta }) => ({ name, roles: [...roles], meta })),
@@ -176,4 +160,21 @@ function omissions(node: NodeApi, hasImages: boolean, lost: readonly string[]): 
       'back up each on one of its hosts',
     ),
   ];
+}
+
+function operatorsOf(roster: RosterAccess): Contents['operators'] {
+  return roster.operators().map(({ name, publicKey, sealed, totp, isToken, expiresAt, group }) => {
+    const rights = roster
+      .rightsOf(hex(publicKey))
+      .map(({ env, ...right }) => (env === null ? right : { ...right, env }));
+    if (!isToken) return { name, publicKey, sealed, rights, ...(totp && { totp }) };
+    return {
+      name,
+      publicKey,
+      rights,
+      isToken,
+      ...(expiresAt && { expiresAt }),
+      ...(group && { group }),
+    };
+  });
 }
