@@ -517,6 +517,8 @@ export function messageParts({ code, details }: ClusterError): readonly string[]
 function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
   if (code === 'USAGE' && details['command'] === '') return '{reason}; see `trellis help`';
   if (code === 'DAEMON_UNREACHABLE' && 'todo' in details) return '{reason}; {todo}';
+  if (code === 'FORBIDDEN' && 'todo' in details)
+    return 'operator {operator} is not allowed to {action}; {todo}';
   if (code === 'ENGINE_UNREACHABLE' && typeof details['todo'] === 'string')
     return 'cannot connect to the container engine at {endpoint}: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)

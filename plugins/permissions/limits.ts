@@ -38,12 +38,16 @@ export class Limits {
     return this.#context.caller.session?.operator;
   }
 
-  require(isAllowed: boolean, action: string): void {
-    if (!isAllowed) throw forbidden(this.#context, action);
+  require(isAllowed: boolean, action: string, todo?: string): void {
+    if (!isAllowed) throw forbidden(this.#context, action, todo);
   }
 
   object(kind: string, name: string | undefined): void {
-    this.require(name !== undefined, `run this command without naming a ${kind}`);
+    this.require(
+      name !== undefined,
+      `run this command without naming a ${kind}`,
+      `name a ${kind} of ${listed(this.scope.projects)}`,
+    );
     const hint =
       kind === 'secret' ? `, whose name does not start with "${this.scope.projects[0]}."` : '';
     this.require(this.scope.owns(kind, name!), `access ${kind} ${name}${hint}`);

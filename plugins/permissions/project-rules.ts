@@ -144,7 +144,9 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
     check: (limits, { service, domain, site }) => {
       const read = readSiteName(domain ?? site ?? '');
       const existing = 'name' in read ? limits.node.envView().sites.get(read.name) : undefined;
-      limits.selection({ service: service ?? existing?.service });
+      const target = service ?? existing?.service;
+      limits.require(target !== undefined, 'add a site without a service', 'pass `--service NAME`');
+      limits.selection({ service: target });
     },
     plans: true,
   },

@@ -247,9 +247,12 @@ test('a mapping is no part of a plan that awaits approval, and survives its with
   const id = await idOf(world.call('env/set', { key: 'approval', value: 'plans' }));
   await world.call('plan/approve', { id }, { operator: 'ben' });
   const pending = await idOf(world.call('service/restart', { service: 'blog-web' }));
-  await world.call('oidc/map', { group: 'sales', right: 'viewer' });
+  await world.call('oidc/map', { group: 'sales', right: 'operator' });
+  const { page } = await logIn('dee', 'changes');
+  const approve = page.getByRole('button', { name: 'Approve' });
+  expect(await approve.getAttribute('title')).toContain('passphrase');
   await world.call('plan/withdraw', { id: pending });
-  expect(await (await callerOf((await logIn('dee')).page))('service/ls')).toHaveLength(2);
+  expect(await (await callerOf(page))('service/ls')).toHaveLength(2);
 });
 
 test('a passphrase works while the issuer is down', async () => {

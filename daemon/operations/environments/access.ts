@@ -54,6 +54,8 @@ export function mayView(context: OperationContext, env: string): boolean {
 export function forbidden(
   { caller }: Pick<OperationContext, 'caller'>,
   action: string,
+  todo?: string,
 ): ClusterError {
-  return new ClusterError('FORBIDDEN', { operator: caller.session?.operator ?? '(none)', action });
+  const operator = caller.session?.operator ?? '(none)';
+  return new ClusterError('FORBIDDEN', { operator, action, ...(todo !== undefined && { todo }) });
 }

@@ -66,7 +66,10 @@ function versionRow(
     version: hash.slice(0, 12),
     at,
     operator,
-    message: context.scope?.covers(writes) === false ? 'an edit of several projects' : message,
+    message:
+      context.scope?.covers(writes) === false
+        ? 'an edit that also changed objects outside the project'
+        : message,
     commit: typeof commit === 'string' ? commit : null,
     isCurrent: differingObjects(current, after).length === 0,
   };

@@ -192,7 +192,8 @@ export function approverWarnings(node: NodeApi, removed: string): readonly strin
 /** Returns the name of a caller who may sign an approval. */
 export function approverOf(context: OperationContext, action: string): string {
   const { operator, account } = sessionOf(context, action);
-  if (account !== undefined) throw forbidden(context, 'approve without a login by passphrase');
+  if (account !== undefined)
+    throw forbidden(context, 'approve without a login by passphrase', 'log in with a passphrase');
   return operator;
 }
 

@@ -6,7 +6,10 @@ import { signal } from '@preact/signals';
 import { saveToStorage } from './browser-storage.ts';
 import type { LoginAnswer } from '../../operations/operators/operator-answers.ts';
 
-export type Session = Required<Pick<LoginAnswer, 'token' | 'operator' | 'session' | 'expiresAt'>>;
+export interface Session extends Required<LoginAnswer> {
+  /** Set if the person has no passphrase here, and so cannot approve. */
+  readonly isSingleSignOn?: true;
+}
 
 const place = 'trellis.session';
 const displayPlace = 'trellis.display';
@@ -30,10 +33,10 @@ export function beginDisplay(given: string | null): void {
   hasEnded.value = false;
 }
 
-export function begin(login: Pick<LoginAnswer, keyof Session>): void {
+export function begin(login: LoginAnswer & Pick<Session, 'isSingleSignOn'>): void {
   const next = { token: '', ...login };
   saveToStorage(sessionStorage, place, JSON.stringify(next));
-  saveToStorage(localStorage, namePlace, next.operator);
+  if (!next.isSingleSignOn) saveToStorage(localStorage, namePlace, next.operator);
   session.value = next;
   hasEnded.value = false;
 }

@@ -5,7 +5,7 @@ import { Failover, ProjectOverview } from './overview.tsx';
 import type { ProjectTab, Loader, ProjectProps } from '../plugin-page.ts';
 import { lazy } from '../parts/lazy.tsx';
 import { composeProjectOf, projectName } from '../services/list-order.ts';
-import { missingPermission } from '../data/permissions.ts';
+import { hasPermission, missingPermission, ownProjects } from '../data/permissions.ts';
 import { route, at } from '../route.ts';
 import { PageHead, Empty } from '../parts/page.tsx';
 import { ProjectMenu } from '../services/service-group.tsx';
@@ -70,6 +70,8 @@ export function ProjectPage({ project }: ProjectProps) {
           )}
           {tab === 'overview' && <Failover {...summary} />}
         </>
+      ) : !hasPermission('viewer') && !ownProjects().includes(project) ? (
+        <Empty title="You have no access to this project">Ask an admin for permission.</Empty>
       ) : (
         <Empty title="This project has no services">
           To deploy it, <a href={at(['services', 'new'], { by: 'file' })}>add its Compose file</a>.

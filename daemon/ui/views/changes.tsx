@@ -229,7 +229,12 @@ function PendingApproval({ pending, isBusy, onApprove }: PendingApprovalProps) {
       </p>
       <div class="buttons">
         <ActionButton of={withdraw} />
-        <OperatorButton class="main" disabled={isBusy || hasSigned} onClick={onApprove}>
+        <OperatorButton
+          class="main"
+          disabled={isBusy || hasSigned}
+          not={session.value?.isSingleSignOn && 'Approvals need a login with a passphrase'}
+          onClick={onApprove}
+        >
           Approve
         </OperatorButton>
       </div>

@@ -52,7 +52,7 @@ async function finish(): Promise<readonly GroupMapping[]> {
   go(returnTo, { isReplaced: true });
   const answer = await call('oidc/finish', { secret, url, ...(group !== undefined && { group }) });
   if ('choices' in answer) return answer.choices;
-  begin(answer);
+  begin({ ...answer, isSingleSignOn: true });
   return [];
 }
 

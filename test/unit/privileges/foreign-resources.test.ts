@@ -55,6 +55,30 @@ test('a finding lists what a limited operator could not add again, with the gran
   ]);
 });
 
+test('a grant names the other owner, a revocation names what stays in use, and the web UI keeps its domain', async () => {
+  const world = await sharedCluster();
+  world.addOperator('ben', [{ right: 'project', project: 'shop' }]);
+  const grants = { project: 'shop', domain: ['blog.example.test/login'], image: ['demo/site'] };
+  expect(await world.call('project/grant', grants)).toMatchObject({
+    warnings: [expect.stringContaining('belongs to project blog')],
+  });
+  const { warnings } = await world.call<{ warnings: string[] }>('project/revoke', grants);
+  expect(warnings).toEqual([
+    expect.stringMatching(/^site blog.example.test\/login keeps using domain/),
+    expect.stringMatching(/^service shop-web keeps using image demo\/site/),
+  ]);
+  await expect(
+    world.call('site/add', { site: 'new.example.test', timeoutMs: 1_000 }, ben),
+  ).rejects.toThrow('pass `--service NAME`');
+  await world.call('desired/apply', {
+    source: 'ui',
+    text: file('sites: { ui.example.test: { service: trellis } }'),
+  });
+  await expect(
+    world.call('project/grant', { project: 'shop', domain: ['ui.example.test/x'] }),
+  ).rejects.toMatchObject({ code: 'CONFLICT' });
+});
+
 test.each([
   ['demo/site:2', ['demo/site:2'], true],
   ['demo/other:1', [], false],
