@@ -86,7 +86,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.destroy());
 
 describe('a project from Git', { timeout: 480_000 }, () => {
-  test('is deployed over SSH once the key is added and the port is granted', async () => {
+  test('is deployed over SSH once the key is added, and its image and port are granted', async () => {
     const commit = await forge.push('shop', {
       'deploy/compose.yaml': compose,
       'web/index.html': 'one',
@@ -97,6 +97,9 @@ describe('a project from Git', { timeout: 480_000 }, () => {
     await cluster.login(at);
     expect(await fails('git sync shop')).toContain('does not accept the SSH key');
     forge.allow(added.deployKey!);
+    // No registry offers the image here, so it counts as one that an operator has pushed.
+    expect(await fails('git sync shop')).toContain('trellis project grant shop --image postgres');
+    await json('project grant shop --image postgres');
     expect(await fails('git sync shop')).toContain('trellis project grant shop --port 8080');
     await json('project grant shop --port 8080');
     webhook = await json('git webhook shop');
