@@ -27,6 +27,7 @@ export { confirmCommand, logCommand, restoreAdvice } from '../projects/deploymen
 export {
   crashingServices,
   deploymentsOf,
+  hasAutomation,
   heldDeployment,
   isAutomation,
   lastApplied,

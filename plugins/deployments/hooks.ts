@@ -5,6 +5,7 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import {
   confirmCommand,
   crashingServices,
+  hasAutomation,
   heldDeployment,
   lastApplied,
   rollbackCommand,
@@ -37,6 +38,8 @@ function unstable(node: NodeApi, nowMs: number): ReturnType<Check['find']> {
     const services = crashingServices(node, project, nowMs);
     const last = lastApplied(node, project);
     if (services.length === 0 || last === undefined) return [];
+    // An automatic deployment that is still open rolls itself back, and reports its own failure.
+    if (last.result === null && hasAutomation(node, last.operator)) return [];
     const logs = `see \`trellis logs ${services[0]}\``;
     return {
       ...about(project),

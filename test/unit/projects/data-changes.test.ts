@@ -290,3 +290,23 @@ test('the outcome of a deployment is no edit that people see or can undo', async
   );
   expect(await world.call('project/deployments', { project: 'shop' })).toHaveLength(20);
 });
+
+test("crashes are reported as unstable after a person's deployment, but not while an automatic one is open", async () => {
+  const codes = async () => JSON.stringify(await world.call('cluster/findings', {}));
+  const crash = () => {
+    const lastEnd = () => ({ atMs: world.clock.wallMs(), exitCode: 1, text: '' });
+    world.behaviors.set('shop-db', {
+      say: () => ({ state: 'exited', restarts: 5, lastEnd: lastEnd() }),
+    });
+    world.pass(10_000);
+  };
+  onTestFinished(() => void world.behaviors.delete('shop-db'));
+  const params = (B: string) => paramsOf(named('volumes/data', { env: { B } }));
+  await world.call('desired/apply', { ...params('2'), commit: 'c0ffee3' }, { operator: 'robot' });
+  crash();
+  expect(await latest()).toMatchObject({ state: 'rolling-out' });
+  expect(await codes()).not.toContain('deployment-unstable');
+  await world.call('desired/apply', params('3'));
+  crash();
+  expect(await codes()).toContain('deployment-unstable');
+});
