@@ -5,7 +5,7 @@ import { existsSync, globSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { readText } from '../plugins/shared/atomic-file.ts';
+import { readText } from '../daemon/system/atomic-file.ts';
 
 const root = path.dirname(import.meta.dirname);
 export const documentFile = path.join(root, 'daemon/api/openapi.json');

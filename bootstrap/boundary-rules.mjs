@@ -55,7 +55,7 @@ const rules = {
   'no-real-timers': forbid("Use the context's timers, which tests can simulate.", {
     ...imports(
       (source, node) =>
-        source.endsWith('daemon/clock.ts') || importsName(node, /^set(Timeout|Interval)$/),
+        source.endsWith('daemon/base/clock.ts') || importsName(node, /^set(Timeout|Interval)$/),
     ),
     CallExpression: ({ callee }) => isTimer(callee),
     MemberExpression: ({ object, property }) =>
@@ -66,11 +66,11 @@ const rules = {
     'Use runTool or startProgram from plugins/shared/.',
     imports((source, { importKind }) => source.endsWith('child_process') && importKind !== 'type'),
   ),
-  'no-package-manager': forbid('Use plugins/shared/install-package.ts.', {
+  'no-package-manager': forbid('Use daemon/system/install-package.ts.', {
     Literal: ({ value }) => ['apt', 'apt-get', 'dnf', 'yum', 'zypper', 'pacman'].includes(value),
   }),
   'no-rename': forbid(
-    'Replace a file with plugins/shared/atomic-file.ts or daemon/store/durable.ts.',
+    'Replace a file with daemon/system/atomic-file.ts or daemon/store/durable.ts.',
     imports((source, node) => source.startsWith('node:fs') && importsName(node, /^rename(Sync)?$/)),
   ),
 };

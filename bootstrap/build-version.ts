@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { version } from '../daemon/version.ts';
+import { version } from '../daemon/base/version.ts';
 
 export interface Commit {
   /** The first seven digits of the commit's hash. */

@@ -21,7 +21,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build, type Metafile, type Plugin } from 'esbuild';
-import { version as sourceVersion } from '../daemon/version.ts';
+import { version as sourceVersion } from '../daemon/base/version.ts';
 import { buildVersion } from './build-version.ts';
 import { buildDebianPackage, hasDpkgDeb } from './debian.ts';
 import { installParts } from './join-script.ts';

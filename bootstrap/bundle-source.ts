@@ -16,7 +16,7 @@ import {
   symlink,
 } from 'node:fs/promises';
 import path from 'node:path';
-import { writeFileAtomic } from '../plugins/shared/atomic-file.ts';
+import { writeFileAtomic } from '../daemon/system/atomic-file.ts';
 import { archiveAt, contentHash, writeArchive, type Bundle } from './archive.ts';
 import { addOtherRuntime, convertBundle, otherArch } from './other-architecture.ts';
 import { addRuntime, type BundleManifest } from './runtime.ts';

@@ -1,7 +1,7 @@
 /**
  * Generates the manual's error reference from the error table. A test compares the two, so run `npm run generate` after changing the table.
  */
-import { errorTable, retiredCodes, type ErrorKind } from '../daemon/errors.ts';
+import { errorTable, retiredCodes, type ErrorKind } from '../daemon/base/errors.ts';
 
 export const errorDocsFile = new URL('../daemon/docs/reference/errors.md', import.meta.url);
 
@@ -25,7 +25,7 @@ export function renderErrorDocs(): string {
     '',
     'Every error has a stable code that scripts can branch on, and a message that says what happened and what to do. The CLI',
     'prints `error CODE: message` to stderr, or `{"error":{"code","message","details"}}` with `--json`. Placeholders in braces are filled',
-    'in from `details`. This page is generated from `daemon/errors.ts` by `npm run generate`.',
+    'in from `details`. This page is generated from `daemon/base/errors.ts` by `npm run generate`.',
     '',
     '| Code | Exit code | HTTP status | Message |',
     '|---|---|---|---|',

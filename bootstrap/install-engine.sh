@@ -219,7 +219,7 @@ wait_until() {
 
 # iptables routes service names and addresses. nft implements the firewall and blocks a service whose lease to run on
 # this host has ended, conntrack resets its clients' connections, and rsync replicates storage. A test checks that the
-# lists match plugins/shared/packages.ts.
+# lists match daemon/system/packages.ts.
 host_programs='iptables ip nft conntrack rsync'
 program_packages=
 

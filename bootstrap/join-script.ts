@@ -10,8 +10,8 @@ import type { InvitationForm } from '../daemon/trust/invites.ts';
 import { readFileSync } from 'node:fs';
 import { hostMinimums, type Minimums } from '../crdt/facts/minimums.ts';
 import { knownLevel } from '../crdt/levels.ts';
-import { ClusterError, invalid } from '../daemon/errors.ts';
-import { version } from '../daemon/version.ts';
+import { ClusterError, invalid } from '../daemon/base/errors.ts';
+import { version } from '../daemon/base/version.ts';
 
 export interface JoinTarget {
   /** The public CA certificate, in PEM format, that signs every member's API certificate. */

@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, rm, stat, utimes } from 'node:fs/promises';
 import path from 'node:path';
-import { reasonOf } from '../daemon/errors.ts';
-import type { Log } from '../daemon/ports.ts';
+import { reasonOf } from '../daemon/base/errors.ts';
+import type { Log } from '../daemon/base/ports.ts';
 import { contentHash } from './archive.ts';
 
 export interface PageSourceOptions {

@@ -10,8 +10,8 @@ import { join as joinPath } from 'node:path';
 import { PageSource } from '../bootstrap/page-source.ts';
 import { createApi, type Api } from './api/create-api.ts';
 import { TokenTable } from './api/tokens.ts';
-import { defaultConfig } from './config.ts';
-import { invalid, ClusterError, reasonOf } from './errors.ts';
+import { defaultConfig } from './base/config.ts';
+import { invalid, ClusterError, reasonOf } from './base/errors.ts';
 import { createHostTools } from './member/host-tools.ts';
 import { JoinFiles } from './member/join-files.ts';
 import { waitForFirstContact } from './member/first-contact.ts';
@@ -67,7 +67,7 @@ import { reportStep } from './operations/progress.ts';
 import { auditTopic } from './member/audit-heads.ts';
 import { Timers } from '../plugins/timers.ts';
 import { DamagedFiles } from './health/alerts/damaged-files.ts';
-import { oneAtATime } from '../plugins/shared/one-at-a-time.ts';
+import { oneAtATime } from './base/one-at-a-time.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may

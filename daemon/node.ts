@@ -12,7 +12,7 @@ import type { DocName, NodeApi, MemberInfo } from './node-api.ts';
 import type { DataFile, VolumeData } from './plan/data/volume-data.ts';
 import { noLeases, type PlanningLeases } from './plan/leases/planning-leases.ts';
 import { Planning } from './plan/planning.ts';
-import type { Damage } from './ports.ts';
+import type { Damage } from './base/ports.ts';
 import type { RosterOutcome } from './replication/access/roster.ts';
 import { isInSync } from './replication/replication-progress.ts';
 import { EventLog } from './replication/event-log.ts';
@@ -20,17 +20,17 @@ import { KnownHosts } from './replication/known-hosts.ts';
 import { Replica } from './replication/replica.ts';
 import type { Change, ReplicaOptions } from './replication/replica-options.ts';
 import { decodeMessage, encodeMessage } from './replication/wire.ts';
-import { zoneOffset } from './time-zones.ts';
+import { zoneOffset } from './base/time-zones.ts';
 import { TickScheduler } from './tick-scheduler.ts';
 import type { SignedBytes } from '../crdt/records.ts';
 import type { DesiredView } from '../plugins/api.ts';
 import { EnvNode, type NodeParts } from './env-node.ts';
 import { OtherEnvNode } from './other-env-node.ts';
 import type { PlanningOptions } from './plan/planning-options.ts';
-import { idleScale } from './idle-scale.ts';
+import { idleScale } from './base/idle-scale.ts';
 import { rolloutStepsTopic } from '../crdt/facts/rollout-steps-fact.ts';
 import { heartbeatTopic } from './replication/facts.ts';
-import { directCalls, type PluginCalls } from './plugin-calls.ts';
+import { directCalls, type PluginCalls } from './base/plugin-calls.ts';
 
 export interface NodeOptions extends Pick<
   ReplicaOptions,

@@ -8,13 +8,13 @@ import type {
   StatePlace,
 } from '../plugins/api.ts';
 import type { Leases } from './exclusive/leases.ts';
-import type { Symptom } from './health/problem.ts';
+import type { Symptom } from './base/problem.ts';
 import type { LocalMember } from './member/local-member.ts';
 import type { Operation, ProjectRule } from './operations/operation.ts';
 import type { HostTools } from './operations/tools.ts';
-import type { Clock, Log } from './ports.ts';
+import type { Clock, Log } from './base/ports.ts';
 import type { Store } from './store/open-store.ts';
-import type { Paths } from './paths.ts';
+import type { Paths } from './base/paths.ts';
 import type { MachineControl } from './member/machine-control.ts';
 import type { NodeApi } from './node-api.ts';
 import type { LoadHistory } from './load/load-history.ts';

@@ -19,13 +19,13 @@ import { keepBlobReplicas } from './member/blob-replicas.ts';
 import { serviceProject } from './member/service-project.ts';
 import { StartupWait } from './member/startup-wait.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
-import { ClusterError } from './errors.ts';
-import { idleScale } from './idle-scale.ts';
-import type { Symptom } from './health/problem.ts';
+import { ClusterError } from './base/errors.ts';
+import { idleScale } from './base/idle-scale.ts';
+import type { Symptom } from './base/problem.ts';
 import { hostFaults } from './health/alerts/host-faults.ts';
 import { DataDisks } from './load/data-disks.ts';
 import { LoadHistory } from './load/load-history.ts';
-import type { Random, Timer } from './ports.ts';
+import type { Random, Timer } from './base/ports.ts';
 import { reportedInstances } from './plan/reported.ts';
 import { writtenDirectories } from './plan/data/written-paths.ts';
 import { PluginHost, type Started } from './reconcile/plugin-host.ts';
@@ -36,14 +36,14 @@ import { storageDriver, type StorageDriver, volumeDriver } from '../plugins/stor
 import { daemonPluginOwners, daemonPlugins } from '../plugins/generated/daemon.ts';
 import type { HostPart, HostContext } from './plugin.ts';
 import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
-import { defaultConfig } from './config.ts';
+import { defaultConfig } from './base/config.ts';
 import { scaledTimeouts } from './member/timeouts.ts';
 import { collectBlobs } from './member/blob-collection.ts';
 import { withHostServices } from '../plugins/host-services/plugin.ts';
 import { linkTargets } from '../crdt/levels.ts';
 import { isWitness } from '../crdt/witness-hosts.ts';
 import { Timers } from '../plugins/timers.ts';
-import { isCode } from '../plugins/shared/system-calls.ts';
+import { isCode } from './base/system-calls.ts';
 import { memoized } from '../crdt/memoized.ts';
 
 export interface WorkloadOptions extends Omit<

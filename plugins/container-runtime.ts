@@ -181,7 +181,7 @@ export interface RegistryImage {
 
 export interface OutputLine {
   readonly stream: 'stdout' | 'stderr';
-  /** The line's exact timestamp by the engine's clock (see `plugins/shared/timestamps.ts`). */
+  /** The line's exact timestamp by the engine's clock (see `daemon/base/timestamps.ts`). */
   readonly at: string;
   /** The line without its line feed. Invalid UTF-8 is replaced, and terminal escape sequences are kept. */
   readonly text: string;

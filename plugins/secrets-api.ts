@@ -1,7 +1,7 @@
 /** How the code that changes a host gets the values of secrets. The secrets plugin implements it. */
 import type { ResolvedInputs } from '../crdt/files/model.ts';
 import type { SecretRef } from '../crdt/files/secrets.ts';
-import type { Masker } from './shared/masker.ts';
+import type { Masker } from '../daemon/base/masker.ts';
 
 /** The content of a file that contains secrets. It has only references, so it can be stored and logged. */
 export interface SecretContent {

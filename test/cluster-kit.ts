@@ -7,7 +7,7 @@ import type { ClusterId, HostId, NodeId, SessionId } from '../crdt/ids.ts';
 import { consentBytes, seal } from '../crdt/records.ts';
 import type { SignedBytes } from '../crdt/records.ts';
 import type { EditSession } from '../daemon/node-api.ts';
-import type { Crypto, KeyPair } from '../daemon/ports.ts';
+import type { Crypto, KeyPair } from '../daemon/base/ports.ts';
 import { sessionIdOf } from '../daemon/replication/access/session-entry.ts';
 
 export interface KitHost {

@@ -10,7 +10,7 @@ import { json } from 'node:stream/consumers';
 import { parse } from 'yaml';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 interface Machine {
   readonly id: string;

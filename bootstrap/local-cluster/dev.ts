@@ -6,8 +6,14 @@
 import { existsSync, readFileSync, writeFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { invalid, asClusterError, ClusterError, errorTable, refuse } from '../../daemon/errors.ts';
-import { programPath } from '../../plugins/shared/install-package.ts';
+import {
+  invalid,
+  asClusterError,
+  ClusterError,
+  errorTable,
+  refuse,
+} from '../../daemon/base/errors.ts';
+import { programPath } from '../../daemon/system/install-package.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
 import {

@@ -3,7 +3,7 @@
  * the packet filters of container engines on the machine never see its frames. The switch owns the gateway address and
  * has no other routes, so packets to any other network get an immediate "unreachable" reply.
  */
-import { oneAtATime } from '../../plugins/shared/one-at-a-time.ts';
+import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
 import { mustRun } from './run-command.ts';
 
 export const gatewayAddress = '10.44.0.254';

@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { refuse, ClusterError } from '../../daemon/errors.ts';
+import { refuse, ClusterError } from '../../daemon/base/errors.ts';
 import { gatewayAddress, prefixLength, type LanSwitch } from './lan-switch.ts';
 import { isRunning, killProcess, processId, type ProcessId } from './process-id.ts';
 import {

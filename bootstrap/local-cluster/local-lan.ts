@@ -4,7 +4,7 @@
  */
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { invalid, refuse, ClusterError } from '../../daemon/errors.ts';
+import { invalid, refuse, ClusterError } from '../../daemon/base/errors.ts';
 import { LanSwitch, hostAddress } from './lan-switch.ts';
 import { LocalHost } from './local-host.ts';
 import { processId, type ProcessId } from './process-id.ts';

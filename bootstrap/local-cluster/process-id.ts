@@ -2,7 +2,7 @@
  * Identifies a process by its PID and start time, so that a PID that the kernel has reused is never signaled by
  * mistake.
  */
-import { readTextOrEmpty, sendSignal } from '../../plugins/shared/system-calls.ts';
+import { readTextOrEmpty, sendSignal } from '../../daemon/base/system-calls.ts';
 
 export interface ProcessId {
   readonly pid: number;

@@ -3,7 +3,7 @@
  * does not throw.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 
 export interface CommandResult {
   /** The exit code: 137 if the command was killed by the timeout, or 127 if it could not be started. */

@@ -14,7 +14,7 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { jsonOrNull } from '../../crdt/json.ts';
-import { isCode, unlessGone } from '../../plugins/shared/system-calls.ts';
+import { isCode, unlessGone } from '../../daemon/base/system-calls.ts';
 import { isRunning, killProcess, type ProcessId } from './process-id.ts';
 
 export interface RunRecord {

@@ -3,9 +3,9 @@
  * because they can arrive out of order or be retried after a lost response. Input is delivered in order and exactly
  * once.
  */
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { ClientLine } from '../operations/wire.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 
 /**
  * Maximum amount of buffered input that the operation has not read yet. Above this limit, responses to input requests

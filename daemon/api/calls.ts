@@ -9,7 +9,7 @@
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { ClusterError, invalid, refuse } from '../errors.ts';
+import { ClusterError, invalid, refuse } from '../base/errors.ts';
 import type { CallControl, Watched } from '../operations/bus.ts';
 import type { Caller } from '../operations/operation.ts';
 import type { CallInputBody, ClientLine } from '../operations/wire.ts';

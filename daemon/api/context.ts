@@ -5,7 +5,7 @@
 import type { SessionId } from '../../crdt/ids.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Bus } from '../operations/bus.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import type { Admission } from '../trust/join-server.ts';
 import type { Metric } from './metrics.ts';
 import type { TokenTable } from './tokens.ts';

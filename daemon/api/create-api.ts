@@ -9,8 +9,8 @@ import { createServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
 import { fastify } from 'fastify';
-import { addressGroup } from '../address-group.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
+import { addressGroup } from '../base/address-group.ts';
+import { ClusterError, reasonOf } from '../base/errors.ts';
 import type { Certificate } from '../trust/certificates.ts';
 import type { ApiContext } from './context.ts';
 import { EventFollowers } from './events.ts';
@@ -22,7 +22,7 @@ import type { SecureContextOptions } from 'node:tls';
 import { clientAddress } from './routes.ts';
 import { isDisabled } from './routes.ts';
 import { JoinRateLimits } from '../trust/limits.ts';
-import { isCode } from '../../plugins/shared/system-calls.ts';
+import { isCode } from '../base/system-calls.ts';
 
 const uploadMsMax = 3_600_000;
 const defaultLimits = {

@@ -3,13 +3,13 @@
  * the client's login expires or is revoked.
  */
 import type { ServerResponse } from 'node:http';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { hostNames } from '../host-names.ts';
 import type { EventEntry, NodeApi } from '../node-api.ts';
 import type { FollowedEvent } from '../operations/overview/overview-answers.ts';
 import type { Watched } from '../operations/bus.ts';
-import { isoOf } from '../operations/format-time.ts';
-import type { Clock } from '../ports.ts';
+import { isoOf } from '../base/format-time.ts';
+import type { Clock } from '../base/ports.ts';
 import { Timers } from '../../plugins/timers.ts';
 
 const followersMax = 64;

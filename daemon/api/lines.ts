@@ -3,7 +3,7 @@
  * operations/wire.ts.
  */
 import type { Writable } from 'node:stream';
-import { ClusterError, invalid } from '../errors.ts';
+import { ClusterError, invalid } from '../base/errors.ts';
 import type { StreamIo } from '../operations/operation.ts';
 import {
   progressCodeOf,

@@ -5,7 +5,7 @@
 import type { ServerResponse } from 'node:http';
 import type { FastifyReply } from 'fastify';
 import type { CallControl } from '../operations/bus.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { LineWriter, disconnectedError } from './lines.ts';
 import type { CallLine } from '../operations/wire.ts';
 import { Timers } from '../../plugins/timers.ts';

@@ -8,10 +8,10 @@ import { chmodSync, chownSync, lstatSync, mkdirSync, unlinkSync } from 'node:fs'
 import type { Server } from 'node:http';
 import { dirname } from 'node:path';
 import { rootSocket } from '../cli/socket.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
+import { ClusterError, reasonOf } from '../base/errors.ts';
 import { readIfExists } from '../store/durable.ts';
-import { isCode } from '../../plugins/shared/system-calls.ts';
-import { tryConnect } from '../../plugins/shared/try-connect.ts';
+import { isCode } from '../base/system-calls.ts';
+import { tryConnect } from '../system/try-connect.ts';
 
 const probeTimeoutMs = 1_000;
 const group = 'trellis';

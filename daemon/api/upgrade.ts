@@ -5,13 +5,13 @@
  */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { asClusterError, ClusterError, errorTable, invalid } from '../errors.ts';
+import { asClusterError, ClusterError, errorTable, invalid } from '../base/errors.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { LineWriter, readJsonLines, disconnectedError } from './lines.ts';
 import { callerOf, pathOf, routeCall, securityHeaders, type RouteOptions } from './routes.ts';
 import type { CallControl } from '../operations/bus.ts';
 import type { Call } from '../operations/call.ts';
-import { notFound } from '../operations/only-match.ts';
+import { notFound } from '../base/only-match.ts';
 import { parseJson } from '../operations/wire-lines.ts';
 
 const protocol = 'trellis-stream';

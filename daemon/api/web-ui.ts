@@ -10,7 +10,7 @@ import { brotliCompress, constants, gzip } from 'node:zlib';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiContext } from './context.ts';
 import { randomToken } from '../trust/text-forms.ts';
-import { notFound } from '../operations/only-match.ts';
+import { notFound } from '../base/only-match.ts';
 
 export const pagePath = '/ui/';
 

@@ -1,9 +1,9 @@
 /** Unpacks an archive that a host streams to the CLI. */
 import { pipeline } from 'node:stream/promises';
 import type { Run } from './spec.ts';
-import { ClusterError } from '../errors.ts';
-import { startProgram } from '../../plugins/shared/start-program.ts';
-import { formatBytes } from '../../plugins/shared/sizes.ts';
+import { ClusterError } from '../base/errors.ts';
+import { startProgram } from '../system/start-program.ts';
+import { formatBytes } from '../base/sizes.ts';
 
 const progressIntervalMs = 2_000;
 

@@ -6,10 +6,10 @@
  * last argument is marked `isRest`, the rest of the command line is passed on unparsed.
  */
 import { durationMs } from '../../crdt/durations.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { dockerEquivalent } from './docker-equivalents.ts';
 import type { Params } from './client.ts';
-import { suggest, suggestCommand } from './suggest.ts';
+import { suggest, suggestCommand } from '../base/suggest.ts';
 import { type Command, type Flag, type Positional, globalFlags } from './spec.ts';
 
 export interface Parsed {

@@ -8,7 +8,7 @@ import {
   type RequestOptions,
 } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
+import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../base/errors.ts';
 import {
   readProgress,
   wireLineBytesMax,

@@ -1,6 +1,6 @@
 /** Confirmation prompts that list what a destructive command will do before it runs. */
 import { olderSeenPlan } from '../../crdt/older-reasons.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { plainText } from './plain-text.ts';
 import type { Run, ToConfirm } from './spec.ts';
 import { makeStyle } from './terminal.ts';

@@ -1,5 +1,5 @@
 /** Asks before any command changes existing data, and repeats the call once confirmed. */
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { Client } from './client.ts';
 
 /** `ask` throws unless the user agrees to the lines. */

@@ -9,7 +9,7 @@ import path from 'node:path';
 import { decodeFile } from '../../crdt/file/file-text.ts';
 import { isComposeText } from '../compose/compose-text.ts';
 import type { DesiredInput } from '../compose/file-input.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 import { readLimited } from './read-file.ts';

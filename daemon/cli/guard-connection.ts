@@ -3,11 +3,11 @@
  * is in `lease/guard-api.ts`.
  */
 import { connect, type Socket } from 'node:net';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { LineSplitter } from '../guard/lines.ts';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
-import { isCode } from '../../plugins/shared/system-calls.ts';
+import { isCode } from '../base/system-calls.ts';
 
 /** Large enough for a status message with thousands of leases. */
 const lineBytesMax = 8 << 20;

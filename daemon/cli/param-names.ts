@@ -1,7 +1,7 @@
 /** Rewrites validation errors so that they name the flag or argument that the user typed instead of the API parameter. */
 import { olderParamProblems } from '../../crdt/older-reasons.ts';
 import { formatDuration } from '../../crdt/durations.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { camelCase } from './args.ts';
 import type { Command } from './spec.ts';
 

@@ -1,6 +1,6 @@
 /** Reads passphrases from a file, a prompt or standard input, but never from the command line. */
 import { statSync } from 'node:fs';
-import { ClusterError, invalid } from '../errors.ts';
+import { ClusterError, invalid } from '../base/errors.ts';
 import type { Run } from './spec.ts';
 import { readLimited } from './read-file.ts';
 

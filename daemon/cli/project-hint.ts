@@ -1,5 +1,5 @@
 /** Suggests the matching Trellis command when a user types a Compose command in a project's directory. */
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { usageError } from './args.ts';
 import { commandForProject } from './docker-equivalents.ts';
 import type { Terminal } from './terminal.ts';

@@ -1,7 +1,7 @@
 /** Reads a file that the user has named, without ever holding more than a limit in memory. */
 import { closeSync, openSync, readSync } from 'node:fs';
-import { ClusterError } from '../errors.ts';
-import { unreadable } from './unreadable.ts';
+import { ClusterError } from '../base/errors.ts';
+import { unreadable } from '../system/unreadable.ts';
 
 /** Throws FILE_INVALID if the file is larger than `bytesMax`. It may be a pipe or device, whose size is unknown. */
 export function readLimited(file: string, bytesMax: number): Buffer {

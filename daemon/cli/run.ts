@@ -1,6 +1,6 @@
 /** Runs one CLI command, from parsing its arguments to returning its exit code. */
 import { homedir } from 'node:os';
-import { asClusterError, ClusterError, errorTable, refuse } from '../errors.ts';
+import { asClusterError, ClusterError, errorTable, refuse } from '../base/errors.ts';
 import { parseArgs, rejectForeignCommand, type Parsed } from './args.ts';
 import { makeClient, type Client, type Params, type TypedClient } from './client.ts';
 import { type Context, localContext, selectContext } from './contexts/saved.ts';
@@ -14,7 +14,7 @@ import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';
 import { withDataPrompt } from './data-prompt.ts';
 import { withEnvInHints } from './env-hints.ts';
-import { isWritable } from '../../plugins/shared/system-calls.ts';
+import { isWritable } from '../base/system-calls.ts';
 
 type Connect = (socket: string, env?: unknown) => Client;
 
@@ -42,7 +42,7 @@ async function dispatch(
   connect: Connect,
 ): Promise<number | void> {
   if (argv[0] === '--version' || argv[0] === '-V' || argv[0] === 'version') {
-    const { version } = await import('../version.ts');
+    const { version } = await import('../base/version.ts');
     terminal.out(wantsJson(argv) ? `${JSON.stringify({ version })}\n` : `trellis ${version}\n`);
     return 0;
   }

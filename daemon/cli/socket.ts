@@ -1,4 +1,4 @@
-import { resolvePaths } from '../paths.ts';
+import { resolvePaths } from '../base/paths.ts';
 
 /** Socket of a daemon that runs as root. All members of the group `trellis` can use it. */
 export const rootSocket = '/run/trellis/trellis.sock';

@@ -2,7 +2,7 @@
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import type { Params, TypedClient } from './client.ts';
 import type { Terminal, View } from './terminal.ts';
-import type { ClusterError } from '../errors.ts';
+import type { ClusterError } from '../base/errors.ts';
 
 /**
  * Where shell completion gets the candidates for an argument. Most values name a kind of object, such as 'host', whose

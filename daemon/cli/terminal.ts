@@ -2,7 +2,7 @@
 import { interruptedExit } from './interrupted.ts';
 import { ProgressLine } from './progress-line.ts';
 import { untilDrained } from '../operations/wire-lines.ts';
-import { invalid } from '../errors.ts';
+import { invalid } from '../base/errors.ts';
 import type { Params } from './client.ts';
 
 export interface Terminal {

@@ -1,7 +1,7 @@
 /** Formats errors and warnings for a Compose file and related files, with line numbers. */
 import type { ComposeWarning } from '../../crdt/compose/warnings.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { isOlderPortConflict } from '../../crdt/older-reasons.ts';
 
 export interface FilePlace {

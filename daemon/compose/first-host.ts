@@ -1,5 +1,5 @@
 /** Chooses the first host of a new project, checks that it leaves no data behind, and whether it can move later. */
-import { ClusterError, refuse } from '../errors.ts';
+import { ClusterError, refuse } from '../base/errors.ts';
 import type { Desired } from './file-input.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';

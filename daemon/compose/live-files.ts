@@ -7,7 +7,7 @@ import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import type { Desired } from './file-input.ts';
 import type { ProjectSalt } from './salt.ts';
-import { invalid } from '../errors.ts';
+import { invalid } from '../base/errors.ts';
 
 type Permissions = Required<FilePermissions>;
 

@@ -4,7 +4,7 @@ import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { withoutProject } from '../../crdt/compose/secrets/project-secrets.ts';
 import { secretsUsedBy } from '../../crdt/compose/secrets/uses.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
 import type { Desired } from './file-input.ts';
 import { warningNotes } from './file-messages.ts';

@@ -10,8 +10,8 @@ import { FileErrors, parseTree } from '../../crdt/file/file-tree.ts';
 import { mapFromFiles, type FromFile, type SentFile } from '../../crdt/file/from-files.ts';
 import { inlineBytesMax } from '../../crdt/files/model.ts';
 import type { Run } from '../cli/spec.ts';
-import { unreadable } from '../cli/unreadable.ts';
-import { ClusterError, invalid } from '../errors.ts';
+import { unreadable } from '../system/unreadable.ts';
+import { ClusterError, invalid } from '../base/errors.ts';
 import { sendBlob } from './send-blob.ts';
 
 export const namedBytesMax = 32 << 20;

@@ -2,7 +2,7 @@
 import { listed } from '../../crdt/listed.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired } from './file-input.ts';
-import { refuse } from '../errors.ts';
+import { refuse } from '../base/errors.ts';
 
 /** The maximum number of a project's host paths whose existence is checked on other hosts. */
 const partsMax = 64;

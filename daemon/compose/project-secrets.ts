@@ -9,7 +9,7 @@ import { isSameValue } from '../../crdt/same-value.ts';
 import type { Params } from '../cli/client.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired, ProjectInput } from './file-input.ts';
-import { invalid, refuse } from '../errors.ts';
+import { invalid, refuse } from '../base/errors.ts';
 import { isSecretName } from '../../crdt/compose/secrets/guess.ts';
 
 const flags = ['secret', 'plain'] as const;

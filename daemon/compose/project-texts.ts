@@ -9,7 +9,7 @@ import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { ComposeWarning } from '../../crdt/compose/warnings.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
-import { ClusterError, invalid } from '../errors.ts';
+import { ClusterError, invalid } from '../base/errors.ts';
 
 export interface ComposeFile extends ComposeText {
   /** The file's directory, or '' if it is unknown. */

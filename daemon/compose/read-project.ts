@@ -12,7 +12,7 @@ import type { Variables } from '../../crdt/compose/variables.ts';
 import { labelPattern } from '../../crdt/file/field-reader.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
 import { hostPorts, imagesOnHost } from './host-ports.ts';
-import { ClusterError, refuse } from '../errors.ts';
+import { ClusterError, refuse } from '../base/errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { clusterName, projectsDir } from '../../crdt/compose/project-name.ts';
 import {

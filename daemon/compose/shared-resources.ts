@@ -9,7 +9,7 @@ import { bridgeNamesOf } from '../../crdt/containers/bridge-names.ts';
 import { volumeNamesLevel } from '../../crdt/file/project-origin.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
 import type { Params } from '../cli/client.ts';
-import { refuse } from '../errors.ts';
+import { refuse } from '../base/errors.ts';
 import { isCommit } from './file-input.ts';
 import type { ProjectGround, ProjectResources } from '../operations/projects/project-answers.ts';
 

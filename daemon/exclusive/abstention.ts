@@ -5,7 +5,7 @@
 import type { HostId } from '../../crdt/ids.ts';
 import type { GuardDesired, LeaseDesired } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import type { YieldTerms } from './api.ts';
 import type { HostLeaseFact } from './facts.ts';
 

@@ -3,12 +3,12 @@
  * acquire now, and which hosts should vote. If this host has to wait for something, the reason is included.
  */
 import type { HostId } from '../../crdt/ids.ts';
-import { timeoutFactor } from '../../plugins/shared/timeout-factor.ts';
+import { timeoutFactor } from '../base/timeout-factor.ts';
 import { nextWanted, type VoterHost } from '../lease/chain/voters.ts';
 import { isServiceOrStorageLease, type LeaseName } from '../lease/model.ts';
 import type { LocalMember } from '../member/local-member.ts';
 import { holdersOf } from '../plan/leases/holders.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { guardDesired, evaluateLeases } from './desired.ts';
 import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
 import { FirstPlacement } from './first-placement.ts';

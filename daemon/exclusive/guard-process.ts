@@ -6,7 +6,7 @@
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { reasonOf } from '../errors.ts';
+import { reasonOf } from '../base/errors.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import {
   guardArguments,
@@ -16,9 +16,9 @@ import {
   type GuardStart,
 } from '../lease/guard-start.ts';
 import { supervisorCommand } from '../guard/supervisor.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { privateDirMode, privateFileMode } from '../store/durable.ts';
-import { startProgram } from '../../plugins/shared/start-program.ts';
+import { startProgram } from '../system/start-program.ts';
 import { cgroupsOf, directoriesIn } from '../guard/gates/freezer.ts';
 
 /** The locations of the guard's systemd unit, which applies to a daemon that uses the default directories. */

@@ -8,13 +8,13 @@
  * loop cannot make the lease appear to last longer.
  */
 import type { HostId } from '../../crdt/ids.ts';
-import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
+import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../base/errors.ts';
 import { chainLimits } from '../lease/chain/voter-config.ts';
 import type { LeaseApi } from './api.ts';
 import type { GuardReply, GuardStatus, LeaseDesired, LeaseStatus } from '../lease/guard-api.ts';
 import { leaseLimits, type Epoch, type LeaseName, type ProfileName } from '../lease/model.ts';
 import { profiles } from '../lease/profiles.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log, Timer } from '../base/ports.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { bareLease } from './desired.ts';
 import { settledOrAborted } from '../net/timeout-signal.ts';

@@ -5,10 +5,10 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { hex, unhex, type ClusterId, type HostId } from '../../crdt/ids.ts';
-import { keyPairFromSeed, systemCrypto } from '../crypto.ts';
+import { keyPairFromSeed, systemCrypto } from '../base/crypto.ts';
 import { certifyLeaseKey, readLeaseCertificate } from '../lease/wire/certificate.ts';
 import { guardStateFiles } from '../lease/guard-start.ts';
-import type { KeyPair, Random } from '../ports.ts';
+import type { KeyPair, Random } from '../base/ports.ts';
 import { privateDirMode, writeFileDurablySync } from '../store/durable.ts';
 import { readText } from '../store/latest-file.ts';
 import { jsonOrNull } from '../../crdt/json.ts';

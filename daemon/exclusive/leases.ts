@@ -22,7 +22,7 @@ import { isImmediateDrain } from '../plan/moves/deferred-moves.ts';
 import { holdersOf, isHeld } from '../plan/leases/holders.ts';
 import { plannerLeaseOf, type Grants, type Holder } from '../plan/leases/leases.ts';
 import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
-import type { Clock, KeyPair, Log, Random, Timer } from '../ports.ts';
+import type { Clock, KeyPair, Log, Random, Timer } from '../base/ports.ts';
 import { GrantCache } from './grants.ts';
 import { isGuardOfServiceManager, removeGates } from './guard-process.ts';
 import { DesiredStateBuilder } from './desired-state-builder.ts';
@@ -43,7 +43,7 @@ import { envMembers } from './members.ts';
 import { InviteVoters } from '../trust/invite-uses.ts';
 import { hostNames, withHostNames } from '../host-names.ts';
 import { leaseFactsByOwner, leaseFactsOf, onlineLeaseFacts } from './reported-leases.ts';
-import { rootVolumeFile } from '../paths.ts';
+import { rootVolumeFile } from '../base/paths.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { writeFileDurablySync } from '../store/durable.ts';
 

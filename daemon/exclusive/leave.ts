@@ -14,8 +14,8 @@ import {
 import { isServiceOrStorageLease, type LeaseName } from '../lease/model.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isHeld } from '../plan/leases/holders.ts';
-import type { Clock, Log } from '../ports.ts';
-import { reasonOf } from '../../plugins/shared/reason.ts';
+import type { Clock, Log } from '../base/ports.ts';
+import { reasonOf } from '../base/error-reason.ts';
 import { Timers } from '../../plugins/timers.ts';
 
 export interface YieldOptions {

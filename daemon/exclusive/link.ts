@@ -9,7 +9,7 @@
  */
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { stopGraceMsMax } from '../../crdt/durations.ts';
 import { Abstention } from './abstention.ts';
 import type { LeaseApi, YieldTerms } from './api.ts';
@@ -31,7 +31,7 @@ import { isSupervised } from '../guard/supervisor.ts';
 import { LineSplitter } from '../guard/lines.ts';
 import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/model.ts';
 import { isOpenHere } from '../plan/leases/holders.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log, Timer } from '../base/ports.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { settledOrAborted } from '../net/timeout-signal.ts';

@@ -5,7 +5,7 @@
  */
 import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LocalMember } from '../member/local-member.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { leaseFactOf, leaseTopic } from './facts.ts';
 import type { LeaseLink } from './link.ts';
 import { leaseFactsOf } from './reported-leases.ts';

@@ -18,11 +18,11 @@
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
-import { asClusterError, invariant } from '../errors.ts';
+import { asClusterError, invariant } from '../base/errors.ts';
 import type { Hold, WithLease } from './hold.ts';
 import { leaseLimits, type LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import { z } from 'zod';
 import { type Parsed, listOf } from '../../crdt/shapes.ts';
 import { defineFact } from '../../crdt/facts/topic.ts';

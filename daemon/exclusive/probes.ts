@@ -6,11 +6,11 @@
  */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import { isNotFound } from '../store/durable.ts';
 import { statSync } from 'node:fs';
 import { Timers } from '../../plugins/timers.ts';
-import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
+import { readTextOrEmpty } from '../base/system-calls.ts';
 
 const probeEveryMs = 1_000;
 /** The disk counts as failing if the probe's write is pending and no other I/O completes for this long. */

@@ -7,7 +7,7 @@ import type { ReconcileOutcome } from '../../plugins/api.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { LocalMember } from '../member/local-member.ts';
 import { runsUnder } from '../plan/leases/leases.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 
 /**
  * The bounds of the exponential backoff after a failed start. A transient problem, such as a database that is not up

@@ -6,13 +6,13 @@ import type Docker from 'dockerode';
 import { EngineClient } from '../../plugins/docker/engine/engine-client.ts';
 import { terminateGate } from '../../plugins/docker/exclusive/gate-processes.ts';
 import { label } from '../../plugins/docker/labels.ts';
-import { reasonOf } from '../errors.ts';
+import { reasonOf } from '../base/errors.ts';
 import { findCgroupTree, Gates } from '../guard/gates/gates.ts';
 import { pauseMsMax } from '../lease/holder/gate.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { Timers } from '../../plugins/timers.ts';
-import { systemClock } from '../clock.ts';
+import { systemClock } from '../base/clock.ts';
 
 /**
  * The longest stop grace period that is left to Docker's own shutdown, which must finish within systemd's default limit

@@ -11,11 +11,11 @@ import { join } from 'node:path';
 import { storageMax } from '../../crdt/kinds/storage.ts';
 import type { StorageEpochsFact } from '../../crdt/facts/storage-fact.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { highestEpochs } from './storage-facts.ts';
 import { LatestFile } from '../store/latest-file.ts';
 import { z } from 'zod';
-import { defineState, readState } from '../../plugins/shared/state.ts';
+import { defineState, readState } from '../system/state.ts';
 import type { StatePlace } from '../../plugins/api.ts';
 import { storageEpochsTopic, storageTopic } from '../../crdt/facts/storage-fact.ts';
 

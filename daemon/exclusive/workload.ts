@@ -10,7 +10,7 @@ import type { LeaseApi } from './api.ts';
 import type { HeldGate } from './link.ts';
 import type { GuardCommand, GuardNotice } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/model.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import type { Reason } from '../../crdt/reason.ts';
 import { Timers } from '../../plugins/timers.ts';
 import type { LeasedStorage, StorageDriver } from '../../plugins/storage-api.ts';

@@ -13,8 +13,8 @@
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { HostId } from '../../crdt/ids.ts';
-import type { Log } from '../ports.ts';
-import { reasonOf } from '../errors.ts';
+import type { Log } from '../base/ports.ts';
+import { reasonOf } from '../base/errors.ts';
 import { writeFileDurablySync } from '../store/durable.ts';
 import { readText } from '../store/latest-file.ts';
 import type { GuardCommand, GuardReply, GuardStatus, LeaseStatus } from '../lease/guard-api.ts';

@@ -19,10 +19,10 @@ import {
   type ToGuard,
 } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { validateCommand } from './validation.ts';
 import { GuardSocket, type Connection } from './socket.ts';
-import { version } from '../version.ts';
+import { version } from '../base/version.ts';
 
 const statusMs = 50;
 /** Limits status updates to about 5% of the guard's time. */

@@ -5,11 +5,11 @@
  */
 import { join } from 'node:path';
 import { hex } from '../../crdt/ids.ts';
-import { reasonOf } from '../errors.ts';
+import { reasonOf } from '../base/errors.ts';
 import type { GuardDesired, GuardNotice, GuardReply } from '../lease/guard-api.ts';
 import { guardRunFiles } from '../lease/guard-start.ts';
 import type { LeaseName } from '../lease/model.ts';
-import type { Log, Random } from '../ports.ts';
+import type { Log, Random } from '../base/ports.ts';
 import type { Clocks } from './clocks.ts';
 import { Deadman } from './gates/deadman.ts';
 import { GateHealth } from './gates/gate-health.ts';

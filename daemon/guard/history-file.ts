@@ -4,8 +4,8 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { reasonOf } from '../errors.ts';
-import type { Log } from '../ports.ts';
+import { reasonOf } from '../base/errors.ts';
+import type { Log } from '../base/ports.ts';
 import { writeFileDurably } from '../store/durable.ts';
 import {
   counter,

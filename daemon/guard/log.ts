@@ -5,8 +5,8 @@
  */
 import { closeSync, openSync, renameSync, statSync, writeSync } from 'node:fs';
 import { Socket } from 'node:net';
-import { formatJournalLine, type LogLevel } from '../journal.ts';
-import type { Log } from '../ports.ts';
+import { formatJournalLine, type LogLevel } from '../base/journal.ts';
+import type { Log } from '../base/ports.ts';
 
 /** The log file is rotated to `<name>.1` when it exceeds this size. */
 const fileBytesMax = 1 << 20;

@@ -1,6 +1,6 @@
 /** Parses the command-line arguments of the guard process. */
 import { parseArgs } from 'node:util';
-import { ClusterError, reasonOf } from '../errors.ts';
+import { ClusterError, reasonOf } from '../base/errors.ts';
 import { leasePortDefault } from '../lease/guard-start.ts';
 
 export interface Settings {

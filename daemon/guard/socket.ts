@@ -5,7 +5,7 @@
 import { chmodSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { isLineId } from './validation.ts';
 import { LineSplitter } from './lines.ts';
 import { jsonOrNull } from '../../crdt/json.ts';

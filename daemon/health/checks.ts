@@ -2,8 +2,8 @@
 import { operationHookOwners, operationHooks } from '../../plugins/generated/hooks.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { BackgroundWork, Check, OperationHooks } from '../operations/operation-hooks.ts';
-import type { HookResult } from '../plugin-calls.ts';
-import type { Problem } from './problem.ts';
+import type { HookResult } from '../base/plugin-calls.ts';
+import type { Problem } from '../base/problem.ts';
 import type { HostRow } from '../operations/hosts/host-answers.ts';
 import { stoppedNotes } from '../operations/hosts/stopped-roles.ts';
 

@@ -3,13 +3,13 @@
  * that a plugin cannot handle would otherwise end every daemon at once, and again at each start.
  */
 import type { PluginError } from '../../plugins/api.ts';
-import { isCode } from '../../plugins/shared/system-calls.ts';
+import { isCode } from '../base/system-calls.ts';
 import { Timers } from '../../plugins/timers.ts';
-import { reasonOf } from '../errors.ts';
-import type { HookResult, PluginCalls } from '../plugin-calls.ts';
-import type { Clock, Log } from '../ports.ts';
+import { reasonOf } from '../base/errors.ts';
+import type { HookResult, PluginCalls } from '../base/plugin-calls.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import { logLocation } from './alerts/log-location.ts';
-import type { Problem, Symptom } from './problem.ts';
+import type { Problem, Symptom } from '../base/problem.ts';
 
 const reasonCharsMax = 200;
 

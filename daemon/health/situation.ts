@@ -2,11 +2,11 @@
  * Collects this host's current view of the environment. It is computed once and shared by `status`, the findings and
  * the live stream.
  */
-import type { ClusterError } from '../errors.ts';
+import type { ClusterError } from '../base/errors.ts';
 import { hostNames } from '../host-names.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { NodeApi } from '../node-api.ts';
-import { zoneOffset } from '../time-zones.ts';
+import { zoneOffset } from '../base/time-zones.ts';
 import { servicesOnStorage } from '../plan/data/data-placements.ts';
 import { mayFailOver, isMassFailure } from '../plan/failover/failover.ts';
 import { leaseNameOfService } from '../plan/leases/leases.ts';
@@ -43,7 +43,7 @@ import { silentSince } from '../operations/hosts/unreachable-since.ts';
 import { serviceStates, withServiceState } from './services/service-states.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { backgroundWork, checkedProblems, hostNotes } from './checks.ts';
-import type { ObjectRef, Problem } from './problem.ts';
+import type { ObjectRef, Problem } from '../base/problem.ts';
 import type { BackgroundWork } from '../operations/operation-hooks.ts';
 import { isHome } from '../operations/environments/access.ts';
 import { protectionOf } from './protection/protection.ts';

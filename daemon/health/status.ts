@@ -10,7 +10,7 @@ import { situationOf, type Situation } from './situation.ts';
 import { runText, isServiceHealthy } from './services/health-classes.ts';
 import { monitoringCommands as commands } from '../cli/commands/monitoring.ts';
 import { handle } from '../operations/handle.ts';
-import { keyOf, type Problem } from './problem.ts';
+import { keyOf, type Problem } from '../base/problem.ts';
 import { isAdvisory } from './checks.ts';
 import { awaitsApproval } from '../operations/planning/planning.ts';
 import { firstLevel, networkLevel } from '../../crdt/levels.ts';

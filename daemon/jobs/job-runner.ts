@@ -12,7 +12,7 @@ import { type InstanceFact, instancesTopic } from '../../crdt/facts/instances-fa
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { asClusterError } from '../errors.ts';
+import { asClusterError } from '../base/errors.ts';
 import type { WithLease } from '../exclusive/hold.ts';
 import { epochsPerTick, jobLeaseOf } from '../exclusive/periodic-tasks.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
@@ -20,11 +20,11 @@ import type { NodeApi } from '../node-api.ts';
 import { leaseNameOfService } from '../plan/leases/leases.ts';
 import type { DesiredJobRun, StatePlace } from '../../plugins/api.ts';
 import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
-import { timestampFromMs } from '../../plugins/shared/timestamps.ts';
+import { timestampFromMs } from '../base/timestamps.ts';
 import { reportedInstances } from '../plan/reported.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import { LatestFile } from '../store/latest-file.ts';
-import { zoneOffset } from '../time-zones.ts';
+import { zoneOffset } from '../base/time-zones.ts';
 import { countSkipped, dueRun, lateMsMax, type Due } from './due-run.ts';
 import { outcomeOf, type RunSituation } from './run-outcome.ts';
 import {
@@ -41,7 +41,7 @@ import {
   type RunRecord,
   runsState,
 } from './runs.ts';
-import { readState } from '../../plugins/shared/state.ts';
+import { readState } from '../system/state.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { memoized } from '../../crdt/memoized.ts';
 

@@ -9,7 +9,7 @@ import type { NodeApi } from '../node-api.ts';
 import { z } from 'zod';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 import { type Parsed, listOf, optional, textAs, numberOrZero } from '../../crdt/shapes.ts';
-import { defineState } from '../../plugins/shared/state.ts';
+import { defineState } from '../system/state.ts';
 
 export const runsMax = 10;
 /** The maximum number of runs that one host publishes across all jobs, which keeps its published status small. */

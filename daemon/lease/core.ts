@@ -14,7 +14,7 @@
  * with their reasons in `daemon/docs/internals/leases.md`.
  */
 import { hex, type HostId } from '../../crdt/ids.ts';
-import type { Random } from '../ports.ts';
+import type { Random } from '../base/ports.ts';
 import { Acceptor, type AcceptorState } from './voter/acceptor.ts';
 import type { LeaseMemory } from './holder/lease.ts';
 import { Agents, sweepMsMin } from './holder/agents.ts';

@@ -6,7 +6,7 @@
  * and `g` is a margin for timer granularity, `D_P (1 + ρ) / (1 - ρ) + g <= D_A` ensures that the holder stops before
  * any voter accepts another host.
  */
-import { invariant } from '../errors.ts';
+import { invariant } from '../base/errors.ts';
 import type { ProfileName } from './model.ts';
 
 export interface Profile {

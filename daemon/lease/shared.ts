@@ -1,6 +1,6 @@
 /** The state shared by all leases on a host. It is updated by `GuardCore`. */
 import type { HostId } from '../../crdt/ids.ts';
-import type { Random } from '../ports.ts';
+import type { Random } from '../base/ports.ts';
 import { AttemptWindow } from './holder/attempt-window.ts';
 import type { CoreStart } from './core-api.ts';
 import type { GuardDesired } from './guard-api.ts';

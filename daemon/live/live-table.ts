@@ -3,8 +3,8 @@
  * only while there are any. Each row carries a sequence number, so a subscriber that reconnects can resume from the
  * last number it received.
  */
-import { asClusterError, type ClusterError } from '../errors.ts';
-import type { Clock, Timer } from '../ports.ts';
+import { asClusterError, type ClusterError } from '../base/errors.ts';
+import type { Clock, Timer } from '../base/ports.ts';
 import type { LiveMessage, Topic } from './topics.ts';
 import type { Snapshot } from './snapshot.ts';
 import type { NodeApi } from '../node-api.ts';

@@ -6,8 +6,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { containerCounters } from './io-counters.ts';
 import type { Usage } from './usage.ts';
-import { type Cgroup, CgroupPaths } from '../../plugins/shared/cgroup-paths.ts';
-import { unlessGone } from '../../plugins/shared/system-calls.ts';
+import { type Cgroup, CgroupPaths } from '../system/cgroup-paths.ts';
+import { unlessGone } from '../base/system-calls.ts';
 
 export interface ContainerUsage {
   /** CPU time used since the container started. */

@@ -2,8 +2,8 @@
 import { constants } from 'node:fs';
 import { access, stat, statfs } from 'node:fs/promises';
 import type { WrittenDirectory } from '../plan/data/written-paths.ts';
-import type { Clock } from '../ports.ts';
-import { isCode } from '../../plugins/shared/system-calls.ts';
+import type { Clock } from '../base/ports.ts';
+import { isCode } from '../base/system-calls.ts';
 
 export interface DataDisk {
   /** The writable data directories on this disk, sorted. */

@@ -3,8 +3,8 @@
  * and is lost when the daemon restarts. It is keyed by instance name, so it survives the replacement of a container.
  */
 import { setImmediate as breathe } from 'node:timers/promises';
-import { reasonOf } from '../errors.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import { reasonOf } from '../base/errors.ts';
+import type { Clock, Log, Timer } from '../base/ports.ts';
 import { ContainerUsages, type ContainerUsage } from './container-usage.ts';
 import { readHostUsage, type HostUsage } from './host-usage.ts';
 import { Samples, stepMs } from './samples.ts';

@@ -7,14 +7,14 @@
  */
 import { join } from 'node:path';
 import type { NodeId } from '../../crdt/ids.ts';
-import { reasonOf } from '../errors.ts';
+import { reasonOf } from '../base/errors.ts';
 import type { FactEntry } from '../node-api.ts';
 import type { AuditHead, SeenHead } from '../operations/audit/audit-line.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import { writeSecretFile } from '../trust/secret-file.ts';
 import { z } from 'zod';
 import { defineFact } from '../../crdt/facts/topic.ts';
-import { defineState, readState } from '../../plugins/shared/state.ts';
+import { defineState, readState } from '../system/state.ts';
 import type { StatePlace } from '../../plugins/api.ts';
 
 const auditHead = z.object({ seq: z.int(), hash: z.string().max(64) });

@@ -6,7 +6,7 @@ import { referencedBlobs } from '../../plugins/docker/images/manifest.ts';
 import { neededBlobs } from './blob-replicas.ts';
 import type { BlobTransfer } from '../net/blob-transfer.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { isBefore } from '../../crdt/environments.ts';
 import { previousVersionsOf } from '../plan/rollout/rollout-records.ts';
 import type { Timers } from '../../plugins/timers.ts';

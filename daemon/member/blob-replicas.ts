@@ -13,7 +13,7 @@ import type { Blobs } from '../../plugins/api.ts';
 import { referencedBlobs } from '../../plugins/docker/images/manifest.ts';
 import type { NodeApi } from '../node-api.ts';
 import { previousVersionsOf } from '../plan/rollout/rollout-records.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import { isWitness } from '../../crdt/witness-hosts.ts';
 import { Timers } from '../../plugins/timers.ts';

@@ -10,7 +10,7 @@ import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { PeerNetwork } from '../net/peer-network.ts';
 import { sendRequest, serveRequests, type Streams } from '../net/requests.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 
 export interface CurrentFact<Fact = unknown> {
   /** The host's status under the topic, or null if its running daemon has published none. */

@@ -1,13 +1,13 @@
 /** Ends what a member left running on this machine, without loading the cluster's state or contacting other hosts. */
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { runTool } from '../../plugins/shared/tools.ts';
+import { runTool } from '../system/tools.ts';
 import { guardRunFiles } from '../lease/guard-start.ts';
-import type { Paths } from '../paths.ts';
+import type { Paths } from '../base/paths.ts';
 import type { Identity } from '../store/identity.ts';
 import { readText } from '../store/latest-file.ts';
 import { disarmGuard } from '../store/machine-file.ts';
-import { sendSignal } from '../../plugins/shared/system-calls.ts';
+import { sendSignal } from '../base/system-calls.ts';
 
 /** Takes the key from the guard process, and ends a guard that may have loaded it. */
 export function silenceGuard(paths: Paths): void {

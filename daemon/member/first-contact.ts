@@ -1,6 +1,6 @@
 /** A host that has just joined knows the members, but neither the configuration nor their data until one responds. */
 import type { NodeApi } from '../node-api.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { Timers } from '../../plugins/timers.ts';
 

@@ -1,7 +1,7 @@
 /** Implements `HostTools`, the host-level functions that operations need in addition to the node. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { secretSource } from '../../plugins/api.ts';
 import { DeploymentLogs } from '../projects/deployment-log.ts';
 import { measureData } from '../projects/measure-data.ts';
@@ -11,13 +11,13 @@ import type { AuditLog } from '../operations/audit/audit-log.ts';
 import type { TokenIssuer } from '../operations/operators/logins.ts';
 import { describeLogin } from '../operations/operators/operator.ts';
 import type { HostTools } from '../operations/tools.ts';
-import { installCommand } from '../../plugins/shared/packages.ts';
-import { tryProgram } from '../../plugins/shared/try-program.ts';
-import { isInContainer } from '../../plugins/shared/container.ts';
+import { installCommand } from '../system/packages.ts';
+import { tryProgram } from '../system/try-program.ts';
+import { isInContainer } from '../system/container.ts';
 import { keysFilesIn } from '../trust/recovery.ts';
 import type { MachineControl } from './machine-control.ts';
 import { signedAuthority } from '../trust/proof.ts';
-import { tryConnect } from '../../plugins/shared/try-connect.ts';
+import { tryConnect } from '../system/try-connect.ts';
 
 export function createHostTools(options: {
   readonly stateDir: string;

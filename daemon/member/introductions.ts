@@ -4,9 +4,9 @@
  * periodically sends it the signed records that prove its membership, over HTTPS.
  */
 import type { NodeId } from '../../crdt/ids.ts';
-import { reasonOf } from '../errors.ts';
+import { reasonOf } from '../base/errors.ts';
 import type { MemberInfo } from '../node-api.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log, Timer } from '../base/ports.ts';
 
 /**
  * How long a member must be disconnected before this host first sends it proof of membership. This is longer than a

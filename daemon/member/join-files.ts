@@ -4,10 +4,10 @@ import { BundleSource } from '../../bootstrap/bundle-source.ts';
 import { pinnedScript, renderInvitation, renderJoinScript } from '../../bootstrap/join-script.ts';
 import type { Pins } from '../../bootstrap/join-script.ts';
 import { hex } from '../../crdt/ids.ts';
-import { systemCrypto } from '../crypto.ts';
-import { refuse } from '../errors.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { refuse } from '../base/errors.ts';
 import type { ClusterAccess } from '../operations/cluster/lifecycle.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { provenKeyOf } from '../trust/codes.ts';
 import type { InvitationForm } from '../trust/invites.ts';
 

@@ -2,7 +2,7 @@
 import type { CopySources, SoleCopy } from '../operations/data/copy-survey.ts';
 import { isLastHost, refuseSoleCopies, soleCopies } from '../operations/data/sole-copies.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { Timers } from '../../plugins/timers.ts';
 
 /** How long the new holders have to report which data they took over. */

@@ -8,9 +8,9 @@
 import { join } from 'node:path';
 import { AlertWatch } from '../health/alerts/watch.ts';
 import { diskFaults } from '../health/alerts/host-faults.ts';
-import type { Symptom } from '../health/problem.ts';
-import { defaultConfig } from '../config.ts';
-import { refuse } from '../errors.ts';
+import type { Symptom } from '../base/problem.ts';
+import { defaultConfig } from '../base/config.ts';
+import { refuse } from '../base/errors.ts';
 import { leaseRootOf, Leases, type GuardOptions } from '../exclusive/leases.ts';
 import { freeBytes } from '../load/free-bytes.ts';
 import { BlobTransfer } from '../net/blob-transfer.ts';

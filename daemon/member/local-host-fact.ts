@@ -6,7 +6,7 @@ import { knownLevel } from '../../crdt/levels.ts';
 import { type HostFact, hostTopic } from '../../crdt/facts/host-fact.ts';
 import { localAddresses, type LocalAddress } from '../net/local-addresses.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { hex, type NodeId } from '../../crdt/ids.ts';
 import { openAs, type SignedBytes } from '../../crdt/records.ts';
 import { readFact } from '../../crdt/facts/topic.ts';

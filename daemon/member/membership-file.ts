@@ -6,8 +6,8 @@
 import { existsSync } from 'node:fs';
 import { join as joinPath } from 'node:path';
 import { hex, type ClusterId } from '../../crdt/ids.ts';
-import { systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { ClusterError } from '../base/errors.ts';
 import { readMirrored, writeMirrored } from '../store/mirrored-file.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
 import { jsonOrNull } from '../../crdt/json.ts';

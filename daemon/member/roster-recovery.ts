@@ -6,10 +6,10 @@
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
-import { systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { ClusterError } from '../base/errors.ts';
 import { tcpMultiaddr } from '../net/format-address.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { Roster } from '../replication/access/roster.ts';
 import { decodeMessage, encodeMessage } from '../replication/wire.ts';
 import type { Store } from '../store/open-store.ts';

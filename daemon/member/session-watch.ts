@@ -2,9 +2,9 @@
  * Closes shells, followed logs and event streams together with the session that opened them. That happens on logout,
  * after 12 hours, and when the session's login, operator or host is revoked on any host.
  */
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { EditSession } from '../node-api.ts';
-import type { Clock, Timer } from '../ports.ts';
+import type { Clock, Timer } from '../base/ports.ts';
 
 /** How often to poll for expired sessions. Revocations are handled as soon as they arrive. */
 const pollMs = 30_000;

@@ -5,7 +5,7 @@
  */
 import type { MemberInfo, NodeApi } from '../node-api.ts';
 import { reportedInstances } from '../plan/reported.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
 import type { Timers } from '../../plugins/timers.ts';
 

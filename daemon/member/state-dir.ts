@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import type { SignedBytes } from '../../crdt/records.ts';
 import { AuditLog } from '../operations/audit/audit-log.ts';
 import type { AuditHead } from '../operations/audit/audit-line.ts';
-import type { Clock, Log, Random } from '../ports.ts';
+import type { Clock, Log, Random } from '../base/ports.ts';
 import { openStore, type Store } from '../store/open-store.ts';
 import { membershipFile } from './membership-file.ts';
 

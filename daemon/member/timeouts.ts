@@ -1,9 +1,9 @@
 /** The timeouts for other daemons and the container engine, which TRELLIS_TIMEOUT_FACTOR lengthens for slow hosts or networks. Leases have their own profiles. */
 import { defaultDockerConfig, type DockerConfig } from '../../plugins/docker/config.ts';
-import { type Config, defaultConfig, makeConfig } from '../config.ts';
-import { ClusterError } from '../errors.ts';
+import { type Config, defaultConfig, makeConfig } from '../base/config.ts';
+import { ClusterError } from '../base/errors.ts';
 import { defaultLimits, type NetworkLimits } from '../net/limits.ts';
-import { timeoutFactor, timeoutFactorMax } from '../../plugins/shared/timeout-factor.ts';
+import { timeoutFactor, timeoutFactorMax } from '../base/timeout-factor.ts';
 
 /** Throws USAGE if the factor is invalid. */
 export function scaledTimeouts(text?: string): {

@@ -4,8 +4,8 @@
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
-import type { Config } from '../config.ts';
-import type { Log, Random } from '../ports.ts';
+import type { Config } from '../base/config.ts';
+import type { Log, Random } from '../base/ports.ts';
 import type { LocalHealth } from './health.ts';
 import { isLive, neverHeard, newMember, type Member } from './member.ts';
 import type { Rumor } from './messages.ts';

@@ -2,7 +2,7 @@
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
-import type { Random } from '../ports.ts';
+import type { Random } from '../base/ports.ts';
 import type { Suspicion } from './suspicion.ts';
 
 export interface Member {

@@ -20,8 +20,8 @@
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
-import type { Config } from '../config.ts';
-import type { Log, Random } from '../ports.ts';
+import type { Config } from '../base/config.ts';
+import type { Log, Random } from '../base/ports.ts';
 import { LivenessTable, claimAbout, isUnknown, type StatusChange } from './liveness-table.ts';
 import { LocalHealth } from './health.ts';
 import { isLive, nextToProbe, sample, type Member } from './member.ts';

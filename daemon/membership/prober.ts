@@ -6,7 +6,7 @@
  * which shows the requester that its own network works. Missing nacks worsen the requester's local health score.
  */
 import type { NodeId } from '../../crdt/ids.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../base/config.ts';
 import type { LocalHealth } from './health.ts';
 
 export type ProbeMessage =

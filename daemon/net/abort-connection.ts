@@ -1,5 +1,5 @@
 import type { Connection } from '@libp2p/interface';
-import { reasonOf } from '../errors.ts';
+import { reasonOf } from '../base/errors.ts';
 
 const aborted = new WeakSet<Connection>();
 

@@ -5,8 +5,8 @@
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { Hash, NodeId } from '../../crdt/ids.ts';
-import { ClusterError } from '../errors.ts';
-import type { Log } from '../ports.ts';
+import { ClusterError } from '../base/errors.ts';
+import type { Log } from '../base/ports.ts';
 import type { Bulk } from './bulk.ts';
 import { FramedStream } from './framed-stream.ts';
 import type { Pacer } from './pacer.ts';

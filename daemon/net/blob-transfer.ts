@@ -8,8 +8,8 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Hash, NodeId } from '../../crdt/ids.ts';
-import { ClusterError, invariant, reasonOf } from '../errors.ts';
-import type { Log, Random } from '../ports.ts';
+import { ClusterError, invariant, reasonOf } from '../base/errors.ts';
+import type { Log, Random } from '../base/ports.ts';
 import type { BlobPeers } from './blob-peers.ts';
 import type { Blobs, BlobDownload } from '../../plugins/api.ts';
 import type { BlobPart, BlobStore, Collected } from '../store/blobs.ts';

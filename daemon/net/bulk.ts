@@ -7,7 +7,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Connection, Stream } from '@libp2p/interface';
 import type { NodeId } from '../../crdt/ids.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
+import { ClusterError, reasonOf } from '../base/errors.ts';
 import type { Dialer } from './dialer.ts';
 import { abortConnection } from './abort-connection.ts';
 import { timeoutOr } from './timeout-signal.ts';

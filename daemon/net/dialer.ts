@@ -8,7 +8,7 @@ import type { NodeId } from '../../crdt/ids.ts';
 import { dialAddress } from './peer-ids.ts';
 import { abortConnection } from './abort-connection.ts';
 import type { NetworkLimits, MutableCounters } from './limits.ts';
-import { oneAtATime } from '../../plugins/shared/one-at-a-time.ts';
+import { oneAtATime } from '../base/one-at-a-time.ts';
 
 /** The maximum number of addresses tried per member. Any others are ignored. */
 const addressesMax = 8;

@@ -3,7 +3,7 @@
  * then fail to listen.
  */
 import { createServer } from 'node:net';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 
 /** Throws PORT_TAKEN if the port cannot be bound. Port 0 always passes. */
 export async function assertPortFree(address: string, port: number): Promise<void> {

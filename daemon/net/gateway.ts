@@ -7,10 +7,10 @@
  * instead; each ping makes the kernel revalidate the gateway's entry.
  */
 import { readFileSync } from 'node:fs';
-import type { Log } from '../ports.ts';
-import { startProgram } from '../../plugins/shared/start-program.ts';
-import { unlessFailing, isCode } from '../../plugins/shared/system-calls.ts';
-import { tryConnect } from '../../plugins/shared/try-connect.ts';
+import type { Log } from '../base/ports.ts';
+import { startProgram } from '../system/start-program.ts';
+import { unlessFailing, isCode } from '../base/system-calls.ts';
+import { tryConnect } from '../system/try-connect.ts';
 
 const pollIntervalMs = 1_000;
 const timeoutSeconds = 1;

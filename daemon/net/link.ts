@@ -8,7 +8,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { NodeId } from '../../crdt/ids.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { Outbox } from './outbox.ts';
 import type { Session } from './session.ts';
 import { abortConnection } from './abort-connection.ts';

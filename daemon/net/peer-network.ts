@@ -12,14 +12,14 @@ import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
 import { createLibp2p } from 'libp2p';
 import { hex, type NodeId, type ClusterId } from '../../crdt/ids.ts';
-import { keyPairFromSeed } from '../crypto.ts';
-import { ClusterError, invariant, reasonOf } from '../errors.ts';
+import { keyPairFromSeed } from '../base/crypto.ts';
+import { ClusterError, invariant, reasonOf } from '../base/errors.ts';
 import { BlobPeers } from './blob-peers.ts';
 import { Bulk } from './bulk.ts';
 import { Dialer } from './dialer.ts';
 import { ConnectionAdmission } from './connection-admission.ts';
 import { protocolMax, protocolMin, type Hello } from './hello.ts';
-import { idleScale } from '../idle-scale.ts';
+import { idleScale } from '../base/idle-scale.ts';
 import { Link } from './link.ts';
 import { watchLocalAddresses } from './local-addresses.ts';
 import { hostOf, nodeIdOf, peerIdOf, portOf } from './peer-ids.ts';
@@ -45,8 +45,8 @@ import {
 } from './session.ts';
 import { abortConnection } from './abort-connection.ts';
 import { noiseWithCoalescedWrites } from './coalesced-writes.ts';
-import type { Config } from '../config.ts';
-import type { Log, Network, Random } from '../ports.ts';
+import type { Config } from '../base/config.ts';
+import type { Log, Network, Random } from '../base/ports.ts';
 
 /**
  * The largest receive window of a stream. The read buffer is twice this size, so that it cannot overflow and abort the

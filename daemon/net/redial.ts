@@ -4,7 +4,7 @@
  * back for all members. The keep-alive in libp2p is not used because it gives up after five attempts.
  */
 import type { NodeId } from '../../crdt/ids.ts';
-import type { Random } from '../ports.ts';
+import type { Random } from '../base/ports.ts';
 import type { NetworkLimits } from './limits.ts';
 
 /** A connection must last at least this long to reset the reconnection backoff. */

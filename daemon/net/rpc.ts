@@ -4,14 +4,14 @@
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
-import { invalid, asClusterError, ClusterError, errorTable, reasonOf } from '../errors.ts';
-import type { ErrorCode, ErrorDetails } from '../errors.ts';
-import type { Log } from '../ports.ts';
+import { invalid, asClusterError, ClusterError, errorTable, reasonOf } from '../base/errors.ts';
+import type { ErrorCode, ErrorDetails } from '../base/errors.ts';
+import type { Log } from '../base/ports.ts';
 import type { Bulk } from './bulk.ts';
 import { FramedStream, tagged } from './framed-stream.ts';
 import type { Pacer } from './pacer.ts';
 import type { Stream } from '@libp2p/interface';
-import type { Config } from '../config.ts';
+import type { Config } from '../base/config.ts';
 import type { NetworkLimits } from './limits.ts';
 
 const callTimeoutMs = 30_000;

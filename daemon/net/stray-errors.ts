@@ -6,7 +6,7 @@
  * tolerates.
  */
 import { inspect } from 'node:util';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 
 /** The error codes that are safe to ignore. Disk errors are excluded because they may mean that data was not saved. */
 const networkCodes: ReadonlySet<unknown> = new Set([

@@ -1,6 +1,6 @@
 /** Sends one request to several hosts, collects the responses, and lists the hosts that did not respond. */
 import type { HostView } from '../../crdt/model.ts';
-import { asClusterError, ClusterError, type ErrorCode } from '../errors.ts';
+import { asClusterError, ClusterError, type ErrorCode } from '../base/errors.ts';
 import type { UnheardHost } from './unreachable-host.ts';
 import type { OperationContext } from './operation.ts';
 import type { NodeApi } from '../node-api.ts';

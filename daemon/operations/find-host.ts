@@ -1,11 +1,11 @@
 /** Helpers for finding a host by name and running an operation on it. */
 import type { HostView } from '../../crdt/model.ts';
-import { ClusterError, refuse } from '../errors.ts';
+import { ClusterError, refuse } from '../base/errors.ts';
 import type { NodeApi } from '../node-api.ts';
 import { removedError, type OperationContext, type StreamIo } from './operation.ts';
 import { assertHome, isHome } from './environments/access.ts';
 import type { TypedCall } from './call.ts';
-import { notFound, onlyMatch } from './only-match.ts';
+import { notFound, onlyMatch } from '../base/only-match.ts';
 
 export const idPrefixCharsMin = 6;
 

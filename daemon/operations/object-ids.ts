@@ -5,7 +5,7 @@
  */
 import { hex, type ObjectId } from '../../crdt/ids.ts';
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
-import { systemCrypto } from '../crypto.ts';
+import { systemCrypto } from '../base/crypto.ts';
 import type { NodeApi } from '../node-api.ts';
 import { envDoc, type OperationContext } from './operation.ts';
 

@@ -4,7 +4,7 @@ import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import type { ObjectRef, Problem, Symptom } from '../health/problem.ts';
+import type { ObjectRef, Problem, Symptom } from '../base/problem.ts';
 import type { ProtectionReason } from '../health/protection/verdict.ts';
 import type { KnownStorage } from '../map/input.ts';
 import type { NodeApi } from '../node-api.ts';

@@ -9,7 +9,7 @@ import type { Blobs } from '../../plugins/api.ts';
 import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { DocName, EditReceipt, EditSession, NodeApi } from '../node-api.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import type { Display } from '../trust/displays.ts';
 import type { PlanRows, ProgressCode } from './wire.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
@@ -18,7 +18,7 @@ import type { AskFact } from '../member/current-facts.ts';
 import type { TypedCall } from './call.ts';
 import type { Timers } from '../../plugins/timers.ts';
 import type { ProjectScope } from '../../crdt/privileges/project-scope.ts';
-import { ClusterError, invalid } from '../errors.ts';
+import { ClusterError, invalid } from '../base/errors.ts';
 
 /** The caller of an operation. Without a login, the local root user can read everything and act on this host only. */
 export interface Caller {

@@ -3,7 +3,7 @@
  * and regular expressions.
  */
 import type { z } from 'zod';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { count } from '../../crdt/listed.ts';
 
 type Issue = z.core.$ZodIssue;

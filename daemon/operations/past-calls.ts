@@ -4,8 +4,8 @@
  * recent ones.
  */
 import { appendFileSync } from 'node:fs';
-import { reasonOf } from '../errors.ts';
-import type { Clock, Log } from '../ports.ts';
+import { reasonOf } from '../base/errors.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import { privateFileMode, writeFileDurablySync, readIfExists } from '../store/durable.ts';
 
 export interface PastCallsOptions {

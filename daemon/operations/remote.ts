@@ -20,12 +20,12 @@ import {
   type Opened,
   type SignedBytes,
 } from '../../crdt/records.ts';
-import { systemCrypto } from '../crypto.ts';
-import { asClusterError, ClusterError } from '../errors.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { asClusterError, ClusterError } from '../base/errors.ts';
 import type { PeerNetwork } from '../net/peer-network.ts';
 import type { EditSession } from '../node-api.ts';
-import type { Clock, Log } from '../ports.ts';
-import { systemRandom } from '../random.ts';
+import type { Clock, Log } from '../base/ports.ts';
+import { systemRandom } from '../base/random.ts';
 import type { RosterAccess } from '../trust/roster-access.ts';
 import type { Bus, CallControl, RemoteCaller } from './bus.ts';
 import type { Caller, StreamIo } from './operation.ts';
@@ -37,7 +37,7 @@ import type { OriginCheck } from '../trust/call-origin.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import type { Call } from './call.ts';
 import { parseJson } from './wire-lines.ts';
-import { notFound } from './only-match.ts';
+import { notFound } from '../base/only-match.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;

@@ -1,7 +1,7 @@
 /** Parses time parameters in the formats that users type. */
 import { z } from 'zod';
 import { durationMs } from '../../crdt/durations.ts';
-import { parseTimestamp, timestampFromMs } from '../../plugins/shared/timestamps.ts';
+import { parseTimestamp, timestampFromMs } from '../base/timestamps.ts';
 
 const clockPattern = /^\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?$/;
 const secondsPattern = /^\d{1,12}(?:\.\d{1,6})?$/;
@@ -21,7 +21,7 @@ export const timeParam = z
   });
 
 /**
- * Parses a time into an exact timestamp (see `plugins/shared/timestamps.ts`), or returns null if it is invalid. Accepts
+ * Parses a time into an exact timestamp (see `daemon/base/timestamps.ts`), or returns null if it is invalid. Accepts
  * ISO 8601, a time of day such as '14:02' (its most recent occurrence), or a relative time such as '5m' or '90'
  * (seconds).
  */

@@ -1,7 +1,7 @@
 /** Host-level functions that some operations need in addition to the node. `daemon/main.ts` provides them. */
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
-import type { Symptom } from '../health/problem.ts';
+import type { Symptom } from '../base/problem.ts';
 import type { DataDisk } from '../load/data-disks.ts';
 import type { LoadHistory } from '../load/load-history.ts';
 import type { EditSession } from '../node-api.ts';

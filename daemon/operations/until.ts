@@ -1,10 +1,10 @@
 /** Helpers that wait for a change in the cluster, with a timeout. */
 import type { Hash } from '../../crdt/ids.ts';
 import { waitMsDefault, waitMsMax } from '../cli/flags.ts';
-import { ClusterError, type ErrorDetails } from '../errors.ts';
+import { ClusterError, type ErrorDetails } from '../base/errors.ts';
 import { hostNames } from '../host-names.ts';
 import { nodeOf, refuseRemoved, type OperationContext } from './operation.ts';
-import { roundedSeconds } from './format-time.ts';
+import { roundedSeconds } from '../base/format-time.ts';
 
 const recheckIntervalMs = 250;
 

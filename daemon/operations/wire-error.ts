@@ -2,7 +2,7 @@
  * Serializes errors for transmission. The code, message and details are sent, and the cause stays in the log of the
  * host where the error occurred.
  */
-import { asClusterError, ClusterError, errorTable, type ErrorCode } from '../errors.ts';
+import { asClusterError, ClusterError, errorTable, type ErrorCode } from '../base/errors.ts';
 import type { WireError } from './wire.ts';
 
 export function toWireError(error: unknown): WireError {

@@ -1,6 +1,6 @@
 /** Splits the stream between daemon and client into lines. It imports little, to keep the CLI's startup fast. */
 import type { Writable } from 'node:stream';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { LineSplitter } from '../guard/lines.ts';
 
 /** Yields the non-blank lines of a byte stream. Throws the error from `tooLong` if a line exceeds `bytesMax`. */

@@ -5,15 +5,15 @@ import type { Storage } from '../../crdt/objects.ts';
 import type { Plan, PlanInputs } from '../../crdt/plan.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 import type { TurnsFact } from '../../crdt/facts/rollout-steps-fact.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../base/config.ts';
 import type { Epoch } from '../lease/model.ts';
 import type { CommittedPlan, EventEntry, FactEntry, NodeApi } from '../node-api.ts';
-import type { Crypto } from '../ports.ts';
+import type { Crypto } from '../base/ports.ts';
 import type { DataFile, VolumeData } from './data/volume-data.ts';
 import type { PlanningLeases } from './leases/planning-leases.ts';
 import type { WallTime } from './schedule/windows.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
-import type { PluginCalls } from '../plugin-calls.ts';
+import type { PluginCalls } from '../base/plugin-calls.ts';
 
 export interface PlanningOptions {
   readonly clusterId: ClusterId;

@@ -1,7 +1,7 @@
 /** Adds the plugins' fields to the desired state of a host. */
 import type { DesiredView } from '../../plugins/api.ts';
 import { planHookOwners, planHooks } from '../../plugins/generated/plan.ts';
-import { directCalls, type PluginCalls } from '../plugin-calls.ts';
+import { directCalls, type PluginCalls } from '../base/plugin-calls.ts';
 import type { Listener, RenderContext } from './plan-hooks.ts';
 
 /**

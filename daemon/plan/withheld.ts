@@ -3,7 +3,7 @@ import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { planHookOwners, planHooks } from '../../plugins/generated/plan.ts';
 import type { NodeApi } from '../node-api.ts';
-import { directCalls, type PluginCalls } from '../plugin-calls.ts';
+import { directCalls, type PluginCalls } from '../base/plugin-calls.ts';
 import type { Topic } from '../../crdt/facts/topic.ts';
 
 /** Returns the reason, which follows the host's name in messages. */

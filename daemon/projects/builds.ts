@@ -7,7 +7,7 @@ import { flagOrFalse, listOf, numberOrZero, textOrEmpty, textOrNull } from '../.
 import { isOfEarlierRun } from '../exclusive/storage-facts.ts';
 import type { NodeApi } from '../node-api.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../operations/operation.ts';
-import type { Timer } from '../ports.ts';
+import type { Timer } from '../base/ports.ts';
 import type { DeploymentLogs } from './deployment-log.ts';
 
 const buildsTopic = defineFact(

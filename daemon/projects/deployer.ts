@@ -10,7 +10,7 @@ import {
 } from '../../crdt/deployment-records.ts';
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
 import { operationHooks } from '../../plugins/generated/hooks.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
+import { ClusterError, reasonOf } from '../base/errors.ts';
 import type { EditReceipt } from '../node-api.ts';
 import { editDocument } from '../operations/edit-document.ts';
 import { nodeOf, type DeploymentDetails, type OperationContext } from '../operations/operation.ts';

@@ -1,8 +1,8 @@
 /** The logs of deployments, as files on the hosts that did the work. They never go into the replicated configuration. */
 import { appendFile, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Masker } from '../../plugins/shared/masker.ts';
-import { orNull } from '../../plugins/shared/system-calls.ts';
+import type { Masker } from '../base/masker.ts';
+import { orNull } from '../base/system-calls.ts';
 import type { LogPart } from './deployment-answers.ts';
 
 const lineCharsMax = 4_000;

@@ -3,7 +3,7 @@ import type { Deployment } from '../../crdt/deployment-records.ts';
 import { isServiceHealthy } from '../health/services/health-classes.ts';
 import { serviceStatuses } from '../health/services/service-rows.ts';
 import type { NodeApi } from '../node-api.ts';
-import { isoOf } from '../operations/format-time.ts';
+import { isoOf } from '../base/format-time.ts';
 import { isPlanStale } from '../operations/planning/planning.ts';
 import { watchMsDefault } from '../operations/services/waiting.ts';
 import { buildOf } from './builds.ts';

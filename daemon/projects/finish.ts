@@ -2,11 +2,11 @@
 import { appliedIn, isProgress, type Deployment } from '../../crdt/deployment-records.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { waitMsMax } from '../cli/flags.ts';
-import { asClusterError, ClusterError, messageParts, reasonOf } from '../errors.ts';
+import { asClusterError, ClusterError, messageParts, reasonOf } from '../base/errors.ts';
 import { activeRollouts } from '../health/services/rollout-progress.ts';
 import type { NodeApi, PastEdit } from '../node-api.ts';
 import { callOf } from '../operations/call.ts';
-import { isoOf } from '../operations/format-time.ts';
+import { isoOf } from '../base/format-time.ts';
 import { allPartsOf } from '../operations/history/past-edits.ts';
 import { nodeOf, type OperationContext } from '../operations/operation.ts';
 import { commit, isPlanStale, proposePresent } from '../operations/planning/planning.ts';

@@ -1,7 +1,7 @@
 /** Finishes the deployments of a person's command after it has returned or was interrupted. */
 import type { Deployment } from '../../crdt/deployment-records.ts';
 import { Limiter } from '../../plugins/docker/queues.ts';
-import { asClusterError, reasonOf } from '../errors.ts';
+import { asClusterError, reasonOf } from '../base/errors.ts';
 import { nodeOf, type OperationContext } from '../operations/operation.ts';
 import type { Deployer } from './deployer.ts';
 import { logCommand } from './deployment-answers.ts';

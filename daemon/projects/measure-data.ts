@@ -2,8 +2,8 @@
 import { lstat, readdir, readFile, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isAtOrBelow } from '../../crdt/files/names.ts';
-import { orNull } from '../../plugins/shared/system-calls.ts';
-import { runTool } from '../../plugins/shared/tools.ts';
+import { orNull } from '../base/system-calls.ts';
+import { runTool } from '../system/tools.ts';
 import type { DataSize } from './deployment-answers.ts';
 
 const measureMsMax = 5_000;

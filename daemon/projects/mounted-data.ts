@@ -5,7 +5,7 @@ import { networkVolumesOf, shareName } from '../../crdt/containers/network-volum
 import { isAtOrBelow } from '../../crdt/files/names.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
-import { freePaths, volumeParts } from '../../plugins/shared/volume-parts.ts';
+import { freePaths, volumeParts } from '../system/volume-parts.ts';
 import { mountsOf } from '../plan/render/render-settings.ts';
 
 /** A configuration, with the VOLUME paths of the images of the services that change. */

@@ -1,11 +1,11 @@
 /** Finds the version that `trellis project rollback` returns to, and the deployment that followed it. */
 import { appliedIn, type Deployment } from '../../crdt/deployment-records.ts';
 import { pointerOf } from '../../crdt/document/leaves.ts';
-import { invalid, refuse } from '../errors.ts';
+import { invalid, refuse } from '../base/errors.ts';
 import type { NodeApi } from '../node-api.ts';
 import { findEdit } from '../operations/history/past-edits.ts';
 import type { ProjectHistory, Version } from '../operations/history/project-history.ts';
-import { notFound } from '../operations/only-match.ts';
+import { notFound } from '../base/only-match.ts';
 import { deploymentsOf } from './deployments.ts';
 
 interface Target {

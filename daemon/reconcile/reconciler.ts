@@ -12,9 +12,9 @@ import type {
   ReconcileOutcome,
   RunningPlugin,
 } from '../../plugins/api.ts';
-import type { Config } from '../config.ts';
-import type { Clock, Log, Random, Timer } from '../ports.ts';
-import { reasonOf } from '../errors.ts';
+import type { Config } from '../base/config.ts';
+import type { Clock, Log, Random, Timer } from '../base/ports.ts';
+import { reasonOf } from '../base/errors.ts';
 import type { Started } from './plugin-host.ts';
 import { Timers, backoff } from '../../plugins/timers.ts';
 

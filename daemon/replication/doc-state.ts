@@ -7,7 +7,7 @@ import { genesisHash, TrellisDocument } from '../../crdt/document/document.ts';
 import type { DecodedChange, LeafRef } from '../../crdt/document/document.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
 import type { Opened } from '../../crdt/records.ts';
-import { invariant } from '../errors.ts';
+import { invariant } from '../base/errors.ts';
 import type { ChainHeads, Entry } from './chain-entry.ts';
 import type { EditPosition } from './access/authorization.ts';
 

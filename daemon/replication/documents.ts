@@ -27,10 +27,10 @@ import {
   type Opened,
   type SignedBytes,
 } from '../../crdt/records.ts';
-import type { Config } from '../config.ts';
-import { invariant } from '../errors.ts';
+import type { Config } from '../base/config.ts';
+import { invariant } from '../base/errors.ts';
 import type { DocName } from '../node-api.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { entryOf, indexOf, type ChainHeads, type Entry } from './chain-entry.ts';
 import { DocState, type Ready, type Snapshot } from './doc-state.ts';
 import { EnvelopeValidator, type EnvelopeValidatorOptions } from './envelope-validator.ts';

@@ -11,7 +11,7 @@ import { decodeChange, type DecodedChange } from '../../crdt/document/document.t
 import type { Hash, SessionId } from '../../crdt/ids.ts';
 import { signedBytes, type EnvelopeRecord, type Opened } from '../../crdt/records.ts';
 import type { DocName } from '../node-api.ts';
-import type { Crypto } from '../ports.ts';
+import type { Crypto } from '../base/ports.ts';
 import type { DocState, Parked, Ready } from './doc-state.ts';
 import { withoutForbidden, type PrivilegeRules } from './access/privileged-edits.ts';
 import type { EditPosition } from './access/authorization.ts';

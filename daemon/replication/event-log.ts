@@ -5,7 +5,7 @@
 import { compareText } from '../../crdt/codec.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { EventEntry, FactEntry } from '../node-api.ts';
-import type { Clock, Damage, Log, Timer } from '../ports.ts';
+import type { Clock, Damage, Log, Timer } from '../base/ports.ts';
 import { z } from 'zod';
 import { defineFact, type Topic } from '../../crdt/facts/topic.ts';
 import { listOf, optional, textOrEmpty } from '../../crdt/shapes.ts';

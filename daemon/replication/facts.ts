@@ -17,10 +17,10 @@ import { readFact, type Topic, defineFact } from '../../crdt/facts/topic.ts';
 import { openAs, seal, signedBytes } from '../../crdt/records.ts';
 import type { FactRecord, SignedBytes } from '../../crdt/records.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
-import type { Config } from '../config.ts';
-import { invariant } from '../errors.ts';
+import type { Config } from '../base/config.ts';
+import { invariant } from '../base/errors.ts';
 import type { FactEntry } from '../node-api.ts';
-import type { Crypto, KeyPair } from '../ports.ts';
+import type { Crypto, KeyPair } from '../base/ports.ts';
 import { ownEntry } from './own-entry.ts';
 import { z } from 'zod';
 

@@ -13,7 +13,7 @@ import type { Hash, SessionId } from '../../crdt/ids.ts';
 import { openAs, type SignedBytes } from '../../crdt/records.ts';
 import { genesisHash } from '../../crdt/document/document.ts';
 import type { DocName } from '../node-api.ts';
-import type { Damage, Storage, Log } from '../ports.ts';
+import type { Damage, Storage, Log } from '../base/ports.ts';
 import { entryOf, type ChainHeads, type Entry } from './chain-entry.ts';
 import { copyNameOf, mergeLogs } from './log-copy.ts';
 import type { StoredPlan } from './plans/plans.ts';

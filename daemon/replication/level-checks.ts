@@ -5,7 +5,7 @@
  */
 import { firstLevel, levelOf, levelOfPuts, levelPointer } from '../../crdt/levels.ts';
 import type { LeafPut, LeafReader } from '../../crdt/document/leaves.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { Documents } from './documents.ts';
 
 export interface LevelContext {

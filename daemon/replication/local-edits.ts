@@ -7,7 +7,7 @@
 import { hex, type SessionId } from '../../crdt/ids.ts';
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
-import { asClusterError, ClusterError } from '../errors.ts';
+import { asClusterError, ClusterError } from '../base/errors.ts';
 import type { DocName, EditReceipt, EditSession } from '../node-api.ts';
 import type { Entry } from './chain-entry.ts';
 import type { Journal } from './journal.ts';
@@ -20,7 +20,7 @@ import { privilegesOfPuts } from '../../crdt/privileges/edits.ts';
 import { isDeclaredSetting } from '../../crdt/privileges/settings.ts';
 import { activeProjects, isAdminSession, mayWrite } from './access/permissions.ts';
 import { pickPointer } from '../../crdt/document/conflicts.ts';
-import type { Random } from '../ports.ts';
+import type { Random } from '../base/ports.ts';
 import { checkPutsLevel, levelOfEnv } from './level-checks.ts';
 import { rulesIn } from '../../crdt/privileges/host-paths.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';

@@ -3,9 +3,9 @@ import type { Container } from '../../crdt/document/document.ts';
 import type { DecidedInputs } from '../../crdt/decided.ts';
 import type { ClusterId, NodeId, SessionId } from '../../crdt/ids.ts';
 import type { Plan, PlanHost, PlanInputs } from '../../crdt/plan.ts';
-import type { Config } from '../config.ts';
+import type { Config } from '../base/config.ts';
 import type { DocName } from '../node-api.ts';
-import type { Clock, Crypto, KeyPair, Log, Network, Random, Storage } from '../ports.ts';
+import type { Clock, Crypto, KeyPair, Log, Network, Random, Storage } from '../base/ports.ts';
 
 /** Identifies which kind of replicated state changed. Listeners query the details themselves. */
 export type Change = 'roster' | 'document' | 'facts' | 'reports' | 'plan';

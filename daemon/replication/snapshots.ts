@@ -1,6 +1,6 @@
 /** Saves document snapshots as the log grows. Loading a snapshot is faster than replaying the log. */
 import type { DocName } from '../node-api.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import type { Entry } from './chain-entry.ts';
 import type { Documents } from './documents.ts';
 import { warnOnFailure, type Journal } from './journal.ts';

@@ -14,8 +14,8 @@
 import { compareText, encode } from '../../crdt/codec.ts';
 import { hex, type ClusterId, type Hash, type NodeId } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
-import type { Config } from '../config.ts';
-import type { Crypto, Network, Random } from '../ports.ts';
+import type { Config } from '../base/config.ts';
+import type { Crypto, Network, Random } from '../base/ports.ts';
 import type { ChainHeads, Entry } from './chain-entry.ts';
 import type { Documents } from './documents.ts';
 import type { Facts, StoredFact } from './facts.ts';
@@ -25,7 +25,7 @@ import { encodeMessage } from './wire.ts';
 import type { DetailMessage, Message, PushMessage, SummaryMessage } from './wire.ts';
 import { packHashes, unpackHashes } from './access/authorization.ts';
 import { ownEntry } from './own-entry.ts';
-import { idleScale } from '../idle-scale.ts';
+import { idleScale } from '../base/idle-scale.ts';
 
 /**
  * The minimum interval between polls of a peer while an operator waits for a change to be replicated. Polling faster

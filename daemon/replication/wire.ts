@@ -8,7 +8,7 @@
 import { decodeFrame, encode, equalBytes } from '../../crdt/codec.ts';
 import { unhex, type ClusterId, type Hash } from '../../crdt/ids.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
-import { invariant } from '../errors.ts';
+import { invariant } from '../base/errors.ts';
 import type { ChainHeads } from './chain-entry.ts';
 import type { FactVersion } from './facts.ts';
 import { isRecord } from '../../crdt/json.ts';

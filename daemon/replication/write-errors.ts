@@ -1,7 +1,7 @@
 /** Errors returned to the author when this host rejects an edit or a plan. */
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
-import type { Config } from '../config.ts';
-import { ClusterError } from '../errors.ts';
+import type { Config } from '../base/config.ts';
+import { ClusterError } from '../base/errors.ts';
 
 export function rosterFull(): ClusterError {
   return new ClusterError('CONFLICT', {

@@ -7,4 +7,4 @@ export { plainData, plainText } from '../cli/plain-text.ts';
 export { withProject } from '../cli/project-hint.ts';
 export { callOperation, progressHooks, show } from '../cli/show.ts';
 export { makeStyle, type Style, type Terminal } from '../cli/terminal.ts';
-export { unreadable } from '../cli/unreadable.ts';
+export { unreadable } from '../system/unreadable.ts';

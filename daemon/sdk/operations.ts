@@ -25,7 +25,7 @@ export {
   selfHost,
 } from '../operations/find-host.ts';
 export { handle, type ParamsOf } from '../operations/handle.ts';
-export { notFound, onlyMatch } from '../operations/only-match.ts';
+export { notFound, onlyMatch } from '../base/only-match.ts';
 export { reportStep } from '../operations/progress.ts';
 export { parseTime, timeParam } from '../operations/time-param.ts';
 export type { HostTools } from '../operations/tools.ts';

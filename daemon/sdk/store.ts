@@ -1,6 +1,6 @@
 /** The daemon's state directory and journal. */
-export { formatEvent } from '../journal.ts';
-export { rootVolumeFile } from '../paths.ts';
+export { formatEvent } from '../base/journal.ts';
+export { rootVolumeFile } from '../base/paths.ts';
 export {
   diskError,
   readIfExists,

@@ -8,8 +8,8 @@ import { open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createHash, randomUUID } from 'node:crypto';
 import type { Hash } from '../../crdt/ids.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
-import type { Log } from '../ports.ts';
+import { ClusterError, reasonOf } from '../base/errors.ts';
+import type { Log } from '../base/ports.ts';
 import {
   isNotFound,
   privateDirMode,
@@ -18,8 +18,8 @@ import {
   writeAll,
   withFile,
 } from './durable.ts';
-import { diskSpaceAt } from '../../plugins/shared/disk-usage.ts';
-import { isCode } from '../../plugins/shared/system-calls.ts';
+import { diskSpaceAt } from '../system/disk-usage.ts';
+import { isCode } from '../base/system-calls.ts';
 
 const hashPattern = /^[0-9a-f]{64}$/;
 /** Free disk space is checked again each time this many bytes have been written. */

@@ -16,7 +16,7 @@ import {
 } from 'node:fs';
 import { open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { ClusterError, reasonOf } from '../errors.ts';
+import { ClusterError, reasonOf } from '../base/errors.ts';
 
 export const privateDirMode = 0o700;
 export const privateFileMode = 0o600;

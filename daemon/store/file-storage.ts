@@ -4,7 +4,7 @@
  */
 import { mkdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import type { Damage, Log, Storage } from '../ports.ts';
+import type { Damage, Log, Storage } from '../base/ports.ts';
 import {
   fileNameOf,
   privateDirMode,
@@ -14,7 +14,7 @@ import {
   readIfExists,
 } from './durable.ts';
 import { LogFile, type Synced } from './log-file.ts';
-import { systemCrypto } from '../crypto.ts';
+import { systemCrypto } from '../base/crypto.ts';
 
 const fileMagic = Buffer.from('TRLSFIL1', 'latin1');
 const sumBytes = 32;

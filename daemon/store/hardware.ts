@@ -5,7 +5,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { jsonOrNull } from '../../crdt/json.ts';
-import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
+import { readTextOrEmpty } from '../base/system-calls.ts';
 
 export interface Hardware {
   /** The ID of the cloud instance, as cloud-init found it during this boot. */

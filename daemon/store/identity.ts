@@ -6,9 +6,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { hex, unhex, type HostId, type NodeId } from '../../crdt/ids.ts';
-import { keyPairFromSeed, systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
-import type { Clock, KeyPair, Random } from '../ports.ts';
+import { keyPairFromSeed, systemCrypto } from '../base/crypto.ts';
+import { ClusterError } from '../base/errors.ts';
+import type { Clock, KeyPair, Random } from '../base/ports.ts';
 import { writeFileDurablySync, readIfExists } from './durable.ts';
 import { readMirrored, writeMirrored } from './mirrored-file.ts';
 

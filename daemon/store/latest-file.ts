@@ -3,8 +3,8 @@
  * retried by `retrySave`, which should be called periodically.
  */
 import { basename } from 'node:path';
-import { reasonOf } from '../errors.ts';
-import type { Log } from '../ports.ts';
+import { reasonOf } from '../base/errors.ts';
+import type { Log } from '../base/ports.ts';
 import { writeFileDurably, readIfExists } from './durable.ts';
 
 export class LatestFile {

@@ -7,9 +7,9 @@
 import { spawnSync } from 'node:child_process';
 import { closeSync, ftruncateSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { privateFileMode } from './durable.ts';
-import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
+import { readTextOrEmpty } from '../base/system-calls.ts';
 
 export interface StateLock {
   release(): void;

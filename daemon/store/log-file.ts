@@ -8,8 +8,8 @@
 import { existsSync } from 'node:fs';
 import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { ClusterError } from '../errors.ts';
-import type { Damage } from '../ports.ts';
+import { ClusterError } from '../base/errors.ts';
+import type { Damage } from '../base/ports.ts';
 import {
   diskError,
   privateFileMode,

@@ -5,10 +5,10 @@
 import { copyFileSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
-import { reasonOf } from '../errors.ts';
+import { reasonOf } from '../base/errors.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { guardStateFiles } from '../lease/guard-start.ts';
-import type { Log } from '../ports.ts';
+import type { Log } from '../base/ports.ts';
 import { writeFileDurablySync } from './durable.ts';
 import { isSameMachine, mergeHardware, readHardware, type Hardware } from './hardware.ts';
 import { readText } from './latest-file.ts';

@@ -11,8 +11,8 @@
  */
 import { chmodSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterError } from '../errors.ts';
-import type { Clock, Log, Random } from '../ports.ts';
+import { ClusterError } from '../base/errors.ts';
+import type { Clock, Log, Random } from '../base/ports.ts';
 import { privateDirMode, writeFileDurablySync, readIfExists } from './durable.ts';
 import { FileStorage } from './file-storage.ts';
 import { openIdentity, type Identity } from './identity.ts';

@@ -3,11 +3,11 @@
  * signing, the history and revocation work as they do for people. See ADR 50.
  */
 import { hex, type ClusterId, type SessionId } from '../../crdt/ids.ts';
-import { systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { EditSession } from '../node-api.ts';
 import type { OperatorRecord } from '../../crdt/records.ts';
-import type { Clock, KeyPair } from '../ports.ts';
+import type { Clock, KeyPair } from '../base/ports.ts';
 import { signerName } from '../replication/access/session-entry.ts';
 import { createLogin, type Logins } from './login.ts';
 import type { RosterAccess } from './roster-access.ts';

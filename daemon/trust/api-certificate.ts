@@ -6,8 +6,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
-import { reasonOf } from '../errors.ts';
-import type { Clock, Log } from '../ports.ts';
+import { reasonOf } from '../base/errors.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import { clusterDomain, issueCertificate, renewBeforeMs } from './certificates.ts';
 import type { Certificate, CertificateAuthority } from './certificates.ts';
 import { writeSecretFile } from './secret-file.ts';

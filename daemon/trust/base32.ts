@@ -3,7 +3,7 @@
  * Output is lowercase and grouped. Input may use any case and omit the separators; I and L are read as 1, and O as 0.
  */
 import { base32crockford } from '@scure/base';
-import { unlessFailing } from '../../plugins/shared/system-calls.ts';
+import { unlessFailing } from '../base/system-calls.ts';
 
 /** Encodes bytes as groups of `group` characters separated by '-'. The last character is padded with zero bits. */
 export function base32(bytes: Uint8Array, group = 4): string {

@@ -4,7 +4,7 @@
  */
 import { isBefore } from '../../crdt/environments.ts';
 import type { NodeId } from '../../crdt/ids.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Caller } from '../operations/operation.ts';
 import type { Call } from '../operations/call.ts';

@@ -7,7 +7,7 @@
  */
 import { KeyObject, webcrypto, createPrivateKey } from 'node:crypto';
 import { isIP } from 'node:net';
-import { systemRandom } from '../random.ts';
+import { systemRandom } from '../base/random.ts';
 import { hex } from '../../crdt/ids.ts';
 import { base64 } from './text-forms.ts';
 

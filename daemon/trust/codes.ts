@@ -8,8 +8,8 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import { hex, type ClusterId } from '../../crdt/ids.ts';
-import { systemCrypto } from '../crypto.ts';
-import type { KeyPair } from '../ports.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import type { KeyPair } from '../base/ports.ts';
 import { base32, unbase32 } from './base32.ts';
 
 export const codeBytes = 16;

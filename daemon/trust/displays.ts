@@ -6,11 +6,11 @@
 import { rmSync } from 'node:fs';
 import { z } from 'zod';
 import { nameSchema } from '../../crdt/records.ts';
-import { ClusterError } from '../errors.ts';
-import type { Log } from '../ports.ts';
+import { ClusterError } from '../base/errors.ts';
+import type { Log } from '../base/ports.ts';
 import { writeSecretFile } from './secret-file.ts';
 import { randomToken, hashToken } from './text-forms.ts';
-import { defineState, readState } from '../../plugins/shared/state.ts';
+import { defineState, readState } from '../system/state.ts';
 import type { StatePlace } from '../../plugins/api.ts';
 import { basename, dirname } from 'node:path';
 

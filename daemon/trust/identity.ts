@@ -1,7 +1,7 @@
 /** Cluster and session IDs are hashes of public keys, so they need no central assignment and cannot be impersonated. */
 import { hex, type ClusterId, type HostId, type SessionId } from '../../crdt/ids.ts';
-import { systemCrypto } from '../crypto.ts';
-import { systemRandom } from '../random.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { systemRandom } from '../base/random.ts';
 
 export function clusterIdOf(authorityKey: Uint8Array): ClusterId {
   return hex(systemCrypto.sha256(authorityKey)).slice(0, 32) as ClusterId;

@@ -12,8 +12,8 @@
 import { z } from 'zod';
 import { hex, type NodeId } from '../../crdt/ids.ts';
 import { openAs, signedBytes, type MemberRecord, type SignedBytes } from '../../crdt/records.ts';
-import { systemCrypto } from '../crypto.ts';
-import { ClusterError, invalid } from '../errors.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { ClusterError, invalid } from '../base/errors.ts';
 import { postToPeer } from './join-client.ts';
 import { issuerKey, recordKey, type Summary, proofOf, proofOfRemoval, summarize } from './proof.ts';
 import type { RosterAccess } from './roster-access.ts';

@@ -12,11 +12,11 @@
 import { decode, encode } from '../../crdt/codec.ts';
 import { hex, type NodeId } from '../../crdt/ids.ts';
 import { openAs, type InviteRecord, type SignedBytes } from '../../crdt/records.ts';
-import { asClusterError, ClusterError } from '../errors.ts';
+import { asClusterError, ClusterError } from '../base/errors.ts';
 import type { Hold, WithLease } from '../exclusive/hold.ts';
 import { majorityOf, type LeaseName } from '../lease/model.ts';
 import type { PeerNetwork } from '../net/peer-network.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock, Log } from '../base/ports.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { Timers } from '../../plugins/timers.ts';
 

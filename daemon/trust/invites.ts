@@ -9,8 +9,8 @@
 import { timingSafeEqual } from 'node:crypto';
 import { hex, type ClusterId, type SessionId } from '../../crdt/ids.ts';
 import { codeProofBytes, seal, type InviteRecord, type SignedBytes } from '../../crdt/records.ts';
-import { systemCrypto } from '../crypto.ts';
-import { systemRandom } from '../random.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { systemRandom } from '../base/random.ts';
 import { codeBytes, deriveCodeKeys, readCode, writeCode, type CodeError } from './codes.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { grantOf, issuedId } from '../replication/access/rental-grants.ts';

@@ -4,10 +4,10 @@
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from '../base/errors.ts';
 import { readMirrored, writeMirrored } from '../store/mirrored-file.ts';
 import type { CertificateAuthority } from './certificates.ts';
-import { unlessFailing } from '../../plugins/shared/system-calls.ts';
+import { unlessFailing } from '../base/system-calls.ts';
 
 const fileName = 'issuing.key';
 

@@ -8,8 +8,8 @@
  */
 import { z } from 'zod';
 import { nameSchema } from '../../crdt/records.ts';
-import type { ClusterError } from '../errors.ts';
-import type { Clock, Timer } from '../ports.ts';
+import type { ClusterError } from '../base/errors.ts';
+import type { Clock, Timer } from '../base/ports.ts';
 import { dnsLabelOf } from './identity.ts';
 import type { JoinAttempt } from './join-server.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';

@@ -14,9 +14,9 @@ import {
   type MemberRecord,
   type SignedBytes,
 } from '../../crdt/records.ts';
-import { addressGroup } from '../address-group.ts';
-import { invalid, asClusterError, ClusterError, invariant } from '../errors.ts';
-import type { Clock, KeyPair, Log } from '../ports.ts';
+import { addressGroup } from '../base/address-group.ts';
+import { invalid, asClusterError, ClusterError, invariant } from '../base/errors.ts';
+import type { Clock, KeyPair, Log } from '../base/ports.ts';
 import { acceptIntroduction, type IntroduceAnswer } from './introduce.ts';
 import { randomHostId } from './identity.ts';
 import { decideAlone, type AdmissionContext, type InviteUses } from './invite-uses.ts';
@@ -35,7 +35,7 @@ import { createMemberRecord, refused, assertConsent } from './member-record.ts';
 import { proofOfAll, signedAuthority } from './proof.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { base64, fromBase64 } from './text-forms.ts';
-import { definedFields } from '../../plugins/shared/defined.ts';
+import { definedFields } from '../base/defined.ts';
 
 /** The maximum number of join requests that this member handles concurrently. */
 const joinsMax = 16;

@@ -1,6 +1,6 @@
 /** Rate limits for unauthenticated clients, implemented as a bounded number of per-address token buckets. */
-import { addressGroup } from '../address-group.ts';
-import { ClusterError } from '../errors.ts';
+import { addressGroup } from '../base/address-group.ts';
+import { ClusterError } from '../base/errors.ts';
 
 /** The maximum number of addresses tracked. The least recently seen address is evicted first. */
 const addressesMax = 10_000;

@@ -7,15 +7,15 @@ import { readdirSync, rmSync } from 'node:fs';
 import { hex, unhex, type ClusterId } from '../../crdt/ids.ts';
 import { equalBytes } from '../../crdt/codec.ts';
 import { openAs, signedBytes, type Opened, type SignedBytes } from '../../crdt/records.ts';
-import { defaultConfig } from '../config.ts';
-import { systemCrypto } from '../crypto.ts';
-import { reasonOf } from '../errors.ts';
-import type { Log } from '../ports.ts';
+import { defaultConfig } from '../base/config.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { reasonOf } from '../base/errors.ts';
+import type { Log } from '../base/ports.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { writeSecretFile } from './secret-file.ts';
 import { readIfExists } from '../store/durable.ts';
 import { base64, fromBase64 } from './text-forms.ts';
-import { unlessGone } from '../../plugins/shared/system-calls.ts';
+import { unlessGone } from '../base/system-calls.ts';
 
 /** The maximum number of login files read at startup. Any others are ignored. */
 const loginFilesMax = 100;

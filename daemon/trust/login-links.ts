@@ -2,7 +2,7 @@
  * One-time codes for web UI login links. Each code logs in once as the operator who requested it. Only hashes are
  * stored, and only in memory, so a daemon restart invalidates all links.
  */
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../base/ports.ts';
 import { randomToken, hashToken } from './text-forms.ts';
 
 export const linkMsMax = 10 * 60_000;

@@ -11,12 +11,12 @@
  */
 import { hex, type ClusterId, type HostId, type SessionId } from '../../crdt/ids.ts';
 import { seal, type OperatorRecord, type SignedBytes } from '../../crdt/records.ts';
-import { defaultConfig } from '../config.ts';
-import { systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
+import { defaultConfig } from '../base/config.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { ClusterError } from '../base/errors.ts';
 import type { EditSession } from '../node-api.ts';
-import type { KeyPair } from '../ports.ts';
-import { systemRandom } from '../random.ts';
+import type { KeyPair } from '../base/ports.ts';
+import { systemRandom } from '../base/random.ts';
 import { createLoginRevocation, createRevocation } from './revocations.ts';
 import { sessionIdOf } from './identity.ts';
 import { dropLogin, readLogins, removeLogins, writeLogin } from './login-files.ts';

@@ -5,9 +5,9 @@
 import { unhex, type ClusterId } from '../../crdt/ids.ts';
 import { codeProofBytes, consentBytes, nameSchema, seal } from '../../crdt/records.ts';
 import type { InviteRecord, MemberRecord, SignedBytes } from '../../crdt/records.ts';
-import { systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
-import type { KeyPair } from '../ports.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { ClusterError } from '../base/errors.ts';
+import type { KeyPair } from '../base/ports.ts';
 import { proofOfCode } from './invites.ts';
 import type { JoinRequest } from './join-wire.ts';
 import type { RosterAccess } from './roster-access.ts';

@@ -7,9 +7,9 @@
  */
 import { hex, type ClusterId, type SessionId } from '../../crdt/ids.ts';
 import { seal, type OperatorRecord, type SignedBytes } from '../../crdt/records.ts';
-import { ClusterError } from '../errors.ts';
-import type { KeyPair } from '../ports.ts';
-import { systemRandom } from '../random.ts';
+import { ClusterError } from '../base/errors.ts';
+import type { KeyPair } from '../base/ports.ts';
+import { systemRandom } from '../base/random.ts';
 import { codeBytes, deriveCodeKeys, readCode, writeCode, type CodeError } from './codes.ts';
 import type { RosterAccess } from './roster-access.ts';
 

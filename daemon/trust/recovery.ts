@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { systemCrypto } from '../crypto.ts';
+import { systemCrypto } from '../base/crypto.ts';
 import { base32, unbase32 } from './base32.ts';
 import { clusterIdOf } from './identity.ts';
 import type { ClusterId } from '../../crdt/ids.ts';

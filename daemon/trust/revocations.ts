@@ -6,7 +6,7 @@ import { unhex, type SessionId, type HostId, hex } from '../../crdt/ids.ts';
 import { seal, type RemovalRecord, type SignedBytes } from '../../crdt/records.ts';
 import type { RosterAccess, RosterSession } from './roster-access.ts';
 import { isCodeOpen } from './operator-codes.ts';
-import { definedFields } from '../../plugins/shared/defined.ts';
+import { definedFields } from '../base/defined.ts';
 
 /** The signer and reason of a revocation. The signer is a session, the host that is leaving, or the recovery key. */
 export interface RevocationSigner {

@@ -1,7 +1,7 @@
 /** The text forms of records and secrets in the HTTPS API. */
 import { hex } from '../../crdt/ids.ts';
-import { systemCrypto } from '../crypto.ts';
-import { systemRandom } from '../random.ts';
+import { systemCrypto } from '../base/crypto.ts';
+import { systemRandom } from '../base/random.ts';
 
 export function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64');

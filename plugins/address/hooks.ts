@@ -1,5 +1,5 @@
 /** Reports addresses without exactly one holder, and makes addresses take part in `apply`. */
-import { invalid } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/base/errors.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { addressRows, holderProblem, addressConflicts, waitForHolders } from './status.ts';

@@ -2,7 +2,7 @@
 import { addressFault, addressHookFault } from '../../crdt/kinds/role.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import type { Role } from '../../crdt/objects.ts';
-import { invalid, refuse } from '../../daemon/errors.ts';
+import { invalid, refuse } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { handle, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';

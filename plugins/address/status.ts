@@ -1,7 +1,7 @@
 /** Reads from the hosts' published status who holds each address, and whether an address is free. */
 import { listed } from '../../crdt/listed.ts';
 import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
+import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
 import { addressTopic, unreported, addressesMax } from './schema/status.ts';
 import { floatingRoles, type FloatingAddressRow } from './service.ts';
 import type { Role } from '../../crdt/objects.ts';

@@ -1,15 +1,15 @@
 /** `trellis adopt`. The project's storage waits for its data until one edit initializes it and adds the services. */
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { apply, applyParsed, describeDifference, parse } from '../../daemon/sdk/apply.ts';
 import { callOf, selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { formatReason, protectionOf } from '../../daemon/sdk/findings.ts';
 import { worldOf } from '../../daemon/sdk/leases.ts';
-import { reasonOf } from '../shared/reason.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import { isProxy } from './proxy.ts';
-import { formatBytes } from '../shared/sizes.ts';
+import { formatBytes } from '../../daemon/base/sizes.ts';
 import { assertMayInitialize, awaitingStorage, storageDataKey } from '../storage/service.ts';
 import type { Outcome } from './answers.ts';
 import type commands from './commands.ts';

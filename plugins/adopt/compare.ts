@@ -5,7 +5,7 @@ import { renderTemplate } from '../../crdt/file/templates.ts';
 import { mountPathOf } from '../../crdt/files/secrets.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import type { Service } from '../../crdt/objects.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { storedDirectories } from './mounts.ts';
 import { docker, inspectImage, nameOf, portBindingsOf, type Container } from './originals.ts';
 

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import tar from 'tar-stream';
 import { parse } from 'yaml';
 import type { Settings } from '../../crdt/compose/proxies/route.ts';
-import { programOutput } from '../shared/start-program.ts';
+import { programOutput } from '../../daemon/system/start-program.ts';
 import type { Container } from './originals.ts';
 
 /** Contents by path. They are null for anything that cannot be read as a regular file. */

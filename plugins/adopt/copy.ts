@@ -2,13 +2,13 @@
 import { lstat, mkdir, realpath, rm } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { bytesIn, diskSpaceAt } from '../shared/disk-usage.ts';
-import { formatBytes } from '../shared/sizes.ts';
+import { bytesIn, diskSpaceAt } from '../../daemon/system/disk-usage.ts';
+import { formatBytes } from '../../daemon/base/sizes.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { hostError } from '../shared/host-error.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
-import { mustRunTool } from '../shared/tools.ts';
-import { programOutput } from '../shared/start-program.ts';
+import { mustRunTool } from '../../daemon/system/tools.ts';
+import { programOutput } from '../../daemon/system/start-program.ts';
 
 /** Source directories, by their paths below the target. */
 export type Sources = ReadonlyMap<string, string>;

@@ -1,7 +1,7 @@
 /** Keeps what a project has written under Trellis before an undo or a removal, where no later `apply` starts from it. */
 import { mkdir, readdir, rename, rmdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { orNull } from '../shared/system-calls.ts';
+import { orNull } from '../../daemon/base/system-calls.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 
 const prefix = 'abandoned-';

@@ -2,7 +2,7 @@
 import { directoryContaining, importedDirectories } from '../../crdt/compose/imported-paths.ts';
 import { segmentsOf } from '../../crdt/document/leaves.ts';
 import { shellQuote } from '../../crdt/text.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { viewAfter } from '../../daemon/sdk/edits.ts';

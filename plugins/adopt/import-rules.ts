@@ -16,10 +16,10 @@ import { isPinnedAway } from '../../crdt/kinds/placement.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { isSystemPath } from '../../crdt/privileges/host-paths.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
-import { orNull } from '../shared/system-calls.ts';
+import { orNull } from '../../daemon/base/system-calls.ts';
 import {
   bindMounts,
   importableDirectories,

@@ -7,14 +7,14 @@ import {
   importName,
   importsDirectory,
 } from '../../crdt/compose/imported-paths.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { selfHost } from '../../daemon/sdk/operations.ts';
 import { findStorage } from '../../daemon/sdk/storage.ts';
-import { bytesIn } from '../shared/disk-usage.ts';
+import { bytesIn } from '../../daemon/system/disk-usage.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
-import { mustRunTool } from '../shared/tools.ts';
+import { mustRunTool } from '../../daemon/system/tools.ts';
 import { backingPathOf, primariesOf, whileGrowing } from '../storage/service.ts';
 import type { CopyStepAnswer } from './answers.ts';
 import { copyLastChanges, copyWhileRunning, requireSpace, type Sources } from './copy.ts';

@@ -7,7 +7,7 @@ import { isSystemPath } from '../../crdt/privileges/host-paths.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { DesiredMount } from '../api.ts';
-import { volumeParts } from '../shared/volume-parts.ts';
+import { volumeParts } from '../../daemon/system/volume-parts.ts';
 
 /** Lists the mounted directories, including the volumes that the image has `declared`. Sources are relative to the storage. */
 export function storedDirectories(

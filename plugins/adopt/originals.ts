@@ -2,7 +2,7 @@
 import type { ContainerInspectInfo, ImageInspectInfo } from 'dockerode';
 import { z } from 'zod';
 import type { Parsed } from '../../crdt/shapes.ts';
-import { mustRunTool, runTool } from '../shared/tools.ts';
+import { mustRunTool, runTool } from '../../daemon/system/tools.ts';
 import type { Timers } from '../timers.ts';
 
 export type Container = ContainerInspectInfo;

@@ -5,7 +5,7 @@ import { parseDocument } from 'yaml';
 import { objectsIn } from '../../crdt/compose/export/objects.ts';
 import type { ProxyFacts } from '../../crdt/compose/proxies/proxy-facts.ts';
 import type { Service } from '../../crdt/objects.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import {
   projectDirectory,

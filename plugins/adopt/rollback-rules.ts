@@ -1,5 +1,5 @@
 /** Decides when an adopted project may return to its original containers, which have older data. */
-import { asClusterError, refuse } from '../../daemon/errors.ts';
+import { asClusterError, refuse } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { selfHost } from '../../daemon/sdk/operations.ts';
 import { isServiceHealthy, serviceStatuses } from '../../daemon/sdk/services.ts';

@@ -1,7 +1,7 @@
 /** Decides whether sites replace a project's reverse proxy. */
 import { join } from 'node:path';
 import { siteNameOf } from '../../crdt/compose/proxies/route.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { callOf } from '../../daemon/sdk/operations.ts';
 import { composeLabel, isManaged, type Container } from './originals.ts';

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { firstOf } from '../../crdt/listed.ts';
 import type { Service } from '../../crdt/objects.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { runtimeOf } from '../../daemon/sdk/images.ts';
 import { callOf, notFound, selfHost } from '../../daemon/sdk/operations.ts';

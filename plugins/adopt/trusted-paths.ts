@@ -6,8 +6,8 @@ import { lstatSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import { isAtOrBelow } from '../../crdt/files/names.ts';
-import { refuse } from '../../daemon/errors.ts';
-import { unlessFailing } from '../shared/system-calls.ts';
+import { refuse } from '../../daemon/base/errors.ts';
+import { unlessFailing } from '../../daemon/base/system-calls.ts';
 import type { Container } from './originals.ts';
 
 const textBytesMax = 16 << 20;

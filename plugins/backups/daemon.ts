@@ -9,7 +9,7 @@ import { backupsTopic, deployedRepository } from './tasks/status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { handle, selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { restoreCommands } from './restore/commands.ts';
-import { invalid } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/base/errors.ts';
 import {
   nodeOf,
   type Operation,

@@ -1,8 +1,8 @@
 /** Reports backups and checks that run, fail or are overdue, and keeps `apply` from removing what they need. */
 import { count } from '../../crdt/listed.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { good, warn, type CheckResult } from '../../daemon/sdk/health.ts';
-import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
+import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';

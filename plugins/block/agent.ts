@@ -9,7 +9,7 @@ import { resolveProfile } from '../../daemon/sdk/leases.ts';
 import { sendRequest, serveRequests } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginContext } from '../api.ts';
-import { reasonOf } from '../shared/reason.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
 import type { Eligibility, LeasedStorage } from '../storage-api.ts';
 import type { OpenCopy } from './attachment.ts';
 import { InitiatorSupport } from './host/initiator-support.ts';
@@ -29,11 +29,11 @@ import { portalAddress, volumeStorage } from './status.ts';
 import { makeMountPoint, detach, type VolumeUse, VolumeUser, volumeState } from './volume-user.ts';
 import { rootVolumeFile } from '../../daemon/sdk/store.ts';
 import { linkTargets } from '../../crdt/levels.ts';
-import { readState } from '../shared/state.ts';
-import type { Symptom } from '../../daemon/health/problem.ts';
+import { readState } from '../../daemon/system/state.ts';
+import type { Symptom } from '../../daemon/base/problem.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
 import { storageLease } from '../../daemon/sdk/storage.ts';
-import { unlessBug } from '../shared/system-calls.ts';
+import { unlessBug } from '../../daemon/base/system-calls.ts';
 
 const [requestMs, flushMs] = [5_000, 120_000];
 /** The time that a takeover has after the lease has expired, before writes may go on without a lost copy. */

@@ -1,6 +1,6 @@
 /** The use of one volume under one epoch: starting its array, reporting to its pool hosts, and adding copies back. */
 import { listed } from '../../crdt/listed.ts';
-import { oneAtATime } from '../shared/one-at-a-time.ts';
+import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
 import { chooseCopies } from './choose-copies.ts';
 import type { ArrayStatus, Portal, RaidArray } from './host/raid-array.ts';
 import type { CopyReply, CopyRequest, History, Volume, VolumeCopy } from './records.ts';

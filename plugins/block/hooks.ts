@@ -1,7 +1,7 @@
 /** Makes volumes part of `apply`, and reports the problems of pools and volumes. */
 import { listed } from '../../crdt/listed.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { type Symptom, objectRefs } from '../../daemon/health/problem.ts';
+import { type Symptom, objectRefs } from '../../daemon/base/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { until } from '../../daemon/sdk/operations.ts';
@@ -9,7 +9,7 @@ import type { IscsiVolumeRow } from './answers.ts';
 import { prepareApply } from './operations/volumes.ts';
 import { volumeProtection } from './protection.ts';
 import { lacksCopy, poolRows, userOf, volumeRows, portalAddress } from './status.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { soleVolumeCopies } from './sole-copies.ts';
 import { poolHost } from './records.ts';
 import { connect } from 'node:net';

@@ -1,7 +1,7 @@
 /** Chooses pools by the free space that their hosts offer, and reserves it. Nothing is recorded until all have agreed. */
 import { randomBytes } from 'node:crypto';
 import { count } from '../../crdt/listed.ts';
-import { reasonOf, refuse } from '../../daemon/errors.ts';
+import { reasonOf, refuse } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { callOf, runOn, type TypedCall } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';

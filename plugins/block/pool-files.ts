@@ -3,13 +3,13 @@ import { existsSync } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { volumeBytes } from '../../crdt/kinds/storage.ts';
-import { writeFileAtomic } from '../shared/atomic-file.ts';
-import { diskSpaceAt } from '../shared/disk-usage.ts';
+import { writeFileAtomic } from '../../daemon/system/atomic-file.ts';
+import { diskSpaceAt } from '../../daemon/system/disk-usage.ts';
 import { runSlow } from '../shared/run-slow.ts';
 import { volumesDir } from './host/prepare-pool.ts';
 import { headerBytes } from './host/targets.ts';
 import { type CopyState, blockSchemas } from './records.ts';
-import { defineState, readState } from '../shared/state.ts';
+import { defineState, readState } from '../../daemon/system/state.ts';
 
 const [superblockOffset, superblockBytes, superblockMagic] = [4_096, 4_096, 0xa9_2b_4e_fc];
 

@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import { oneAtATime } from '../shared/one-at-a-time.ts';
-import { reasonOf } from '../shared/reason.ts';
+import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { formatSize } from './format.ts';
 import { CopyGate } from './copy-gate.ts';
 import type { Targets } from './host/targets.ts';

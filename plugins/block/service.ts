@@ -24,7 +24,7 @@ import {
 } from './records.ts';
 import { iscsiPort } from './schema.ts';
 import { volumeRow, volumeRows } from './status.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 
 /** Two system partitions, and room for Trellis and some images. */
 const rootBytesMin = 8 * 2 ** 30;

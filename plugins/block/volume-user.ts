@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, realpath, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { reasonOf } from '../shared/reason.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { runSlow } from '../shared/run-slow.ts';
 import { Attachment, type AttachmentParts } from './attachment.ts';
 import type { RaidArray } from './host/raid-array.ts';
@@ -10,7 +10,7 @@ import type { VolumeReport } from './records.ts';
 import { escapesThroughLink } from '../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
 import { z } from 'zod';
-import { defineState, StateFile } from '../shared/state.ts';
+import { defineState, StateFile } from '../../daemon/system/state.ts';
 import type { Timers } from '../timers.ts';
 
 export interface VolumeUse extends Omit<AttachmentParts, 'array' | 'history'> {

@@ -5,7 +5,7 @@ import type { CapacityAgent } from './agent.ts';
 import { scaledServices, providerRoles } from './automation.ts';
 import { capacityOperations, contextKey } from './operations.ts';
 import { moveOperations } from './moves.ts';
-import { unlessBug } from '../shared/system-calls.ts';
+import { unlessBug } from '../../daemon/base/system-calls.ts';
 
 const stepMs = 5_000;
 

@@ -5,7 +5,7 @@ import { defineHooks, type OperationHooks } from '../../daemon/operations/operat
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { managersOf } from './operations.ts';
-import { ClusterError, asClusterError, invalid } from '../../daemon/errors.ts';
+import { ClusterError, asClusterError, invalid } from '../../daemon/base/errors.ts';
 import { rentingProblems, rentingRoles } from './status.ts';
 import { demands } from './scaling/demand.ts';
 import { envMembers, regularMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';

@@ -9,7 +9,7 @@ import {
   isInstanceReady,
   liveInstances,
 } from '../../daemon/sdk/services.ts';
-import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../daemon/base/errors.ts';
 import { editAndPlan, hostRolePut, newRolePuts, objectIds } from '../../daemon/sdk/edits.ts';
 import { keyOf, LoadedHosts, passedOver } from '../../daemon/sdk/plan.ts';
 import { instanceOf } from '../../daemon/sdk/storage.ts';

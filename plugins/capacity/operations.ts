@@ -11,7 +11,7 @@ import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginKey } from '../api.ts';
 import { providerForm } from '../../crdt/kinds/provider.ts';
 import type { Provider } from '../../crdt/objects.ts';
-import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { formatPrice } from './providers/provider.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import { grantsFor, isGrantorRemoved } from './renting/rentals.ts';

@@ -4,7 +4,7 @@ import type { RentingRole, RentingStatus } from './answers.ts';
 import { providerRoles } from './automation.ts';
 import { factOf } from './fact.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
-import type { Symptom } from '../../daemon/health/problem.ts';
+import type { Symptom } from '../../daemon/base/problem.ts';
 
 const unmanaged: RentingStatus = {
   price: '',

@@ -1,7 +1,7 @@
 /** Reports each failing check as one finding, and adds to `host show`. */
 import { listed } from '../../crdt/listed.ts';
 import { alertsOfAll } from '../../daemon/sdk/health.ts';
-import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
+import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { withheldOn } from '../../daemon/sdk/member.ts';

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { listed } from '../../crdt/listed.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { editDocument } from '../../daemon/sdk/edits.ts';
 import {
   callOf,

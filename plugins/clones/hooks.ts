@@ -1,7 +1,7 @@
 /** Reports clones and held or old hosts, and adds `env set host-lifetime`. */
 import { formatDuration, parseDuration } from '../../crdt/durations.ts';
-import { invalid } from '../../daemon/errors.ts';
-import { objectRefs } from '../../daemon/health/problem.ts';
+import { invalid } from '../../daemon/base/errors.ts';
+import { objectRefs } from '../../daemon/base/problem.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';

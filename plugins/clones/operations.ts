@@ -2,12 +2,12 @@
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { z } from 'zod';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { handle, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { updateMachine } from '../../daemon/sdk/store.ts';
-import { isInContainer } from '../shared/container.ts';
-import { runTool } from '../shared/tools.ts';
+import { isInContainer } from '../../daemon/system/container.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 import commands, { type MachineAnswer } from './commands.ts';
 import { clearStateDir, clearSystem } from './image.ts';
 import { renewRandomPool } from './random-pool.ts';

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import type { Log } from '../../daemon/sdk/cluster.ts';
 import { readIfExists, readMachine, writeFileDurablySync } from '../../daemon/sdk/store.ts';
 

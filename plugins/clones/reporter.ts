@@ -1,7 +1,7 @@
 /** What a quarantined machine does: it reports to a member until an operator decides what it is. */
 import { randomBytes } from 'node:crypto';
 import { hex } from '../../crdt/ids.ts';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import { stopContainers } from '../../daemon/sdk/member.ts';
 import type { QuarantineContext } from '../../daemon/plugin.ts';
 import {
@@ -20,7 +20,7 @@ import {
   type Report,
 } from './protocol.ts';
 import { clonesTopic } from './sightings.ts';
-import { readState } from '../shared/state.ts';
+import { readState } from '../../daemon/system/state.ts';
 
 /** Containers are stopped again at this interval, because the engine may start them late in the boot. */
 const stopEveryMs = 30_000;

@@ -3,7 +3,7 @@ import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import { heldKey, isHeld } from '../../crdt/held-hosts.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { confirmationPointer } from './schema.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { unhex } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { systemCrypto } from '../../daemon/sdk/codes.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { LatestFile, updateMachine } from '../../daemon/sdk/store.ts';
 import type { PluginKey } from '../api.ts';

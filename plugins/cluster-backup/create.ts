@@ -9,7 +9,7 @@ import { isHeld } from '../../crdt/held-hosts.ts';
 import { hex, type Hash } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
 import { envDoc } from '../../daemon/operations/operation.ts';

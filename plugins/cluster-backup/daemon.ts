@@ -1,6 +1,6 @@
 /** Implements the commands that back up the cluster, and runs the daily backup. */
 import { isAbsolute } from 'node:path';
-import { ClusterError, invalid } from '../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../daemon/base/errors.ts';
 import { callOf, handle, runOn, selfHost } from '../../daemon/sdk/operations.ts';
 import { memberOf } from '../../daemon/operations/operation.ts';
 import { isPlanStale } from '../../daemon/sdk/edits.ts';

@@ -6,21 +6,21 @@
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginKey } from '../api.ts';
 import { backupsKey } from '../backups/service.ts';
 import { vaultKey } from '../secrets/service.ts';
-import { writeFileAtomic } from '../shared/atomic-file.ts';
+import { writeFileAtomic } from '../../daemon/system/atomic-file.ts';
 import type { BackupAnswer } from './answers.ts';
 import type { BackupOptions } from './create.ts';
 import { dayMs, externalTargets, factSchema, factsOf, isDaily, ownTargets } from './status.ts';
 import { latestAttempt, ownCopies, repositoryPrefix, clusterBackupTopic } from './status.ts';
 import type { Attempt, BackupFact } from './status.ts';
 import { isOnline } from '../../crdt/model.ts';
-import { defineState, StateFile } from '../shared/state.ts';
-import { runTool } from '../shared/tools.ts';
+import { defineState, StateFile } from '../../daemon/system/state.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 
 export const clusterBackupsKey: PluginKey<ClusterBackups> = 'cluster-backups';
 

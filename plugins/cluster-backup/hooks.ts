@@ -1,7 +1,7 @@
 /** Adds the settings and findings of the daily backup, and takes part in `init --restore` and `invite`. */
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import { invalid } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/base/errors.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import {
   defineHooks,

@@ -52,7 +52,7 @@ import { logFilesOf, type ContainerLogFiles } from './logs/log-files.ts';
 import { maskLines, maskPieces } from './logs/masking.ts';
 import type { PortForwarding } from '../routes-api.ts';
 import { transfer } from './logs/transfers.ts';
-import { definedFields } from '../shared/defined.ts';
+import { definedFields } from '../../daemon/base/defined.ts';
 
 export interface RunningDocker extends RunningPlugin {
   /** Gives the daemon access to logs, exec, images and the engine's state. */

@@ -1,7 +1,7 @@
 /** Helpers for the files in the plugin's state directory. */
 import { readdir } from 'node:fs/promises';
 import { z } from 'zod';
-import { orNull } from '../shared/system-calls.ts';
+import { orNull } from '../../daemon/base/system-calls.ts';
 
 /** The `v` field of a state file, which readers do not check. */
 export const formatVersion = z.literal(1).catch(1);

@@ -1,7 +1,7 @@
 /** Waits until configuration files that are installed directly on hosts (those with a `path`) have been written. */
 import { filesTopic } from './schema/files-fact.ts';
 import { listed } from '../../crdt/listed.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { until } from '../../daemon/sdk/operations.ts';

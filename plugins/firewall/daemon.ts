@@ -11,7 +11,7 @@ import { natAddresses, type LocalMember } from '../../daemon/sdk/member.ts';
 import { FirewallFirst } from './firewall-first.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { envMembers } from '../../daemon/sdk/cluster.ts';
-import { tryConnect } from '../shared/try-connect.ts';
+import { tryConnect } from '../../daemon/system/try-connect.ts';
 
 export default definePlugin({
   operations: firewallOperations,

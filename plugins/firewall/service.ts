@@ -1,5 +1,5 @@
 /** What other plugins may ask of this host's firewall. */
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { HostTools } from '../../daemon/sdk/operations.ts';
 import { PluginError } from '../api.ts';
 import { firewallName, type RunningFirewall } from './host/plugin.ts';

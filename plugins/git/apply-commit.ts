@@ -6,7 +6,7 @@ import { jsonOrNull } from '../../crdt/json.ts';
 import { cliProgram } from '../../daemon/sdk/member.ts';
 import { BadCommit } from './remote.ts';
 import type { GitProject, GitSource } from './schema.ts';
-import { runTool } from '../shared/tools.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 
 const applyMsMax = 30 * 60_000;
 

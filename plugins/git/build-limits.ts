@@ -3,7 +3,7 @@ import { availableParallelism, totalmem } from 'node:os';
 import { buildLimitsLevel, levelOf } from '../../crdt/levels.ts';
 import { settingPointer } from '../../crdt/plugin-schema.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import { invalid } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/base/errors.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';

@@ -1,7 +1,7 @@
 /** Records a commit in the edit that deploys it, pauses after a rollback, and reports what stops deployments. */
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';

@@ -1,12 +1,12 @@
 /** Runs `git` against a repository, with limits and without root's own keys or settings. */
 import { mkdir, readFile, realpath, rm, writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { join } from 'node:path';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import type { GitSource } from './schema.ts';
 import { outsideTree, submoduleMode, submodulesOf, type TreeEntry } from './submodules.ts';
-import { bytesIn } from '../shared/disk-usage.ts';
+import { bytesIn } from '../../daemon/system/disk-usage.ts';
 import { requireProgram } from '../shared/installation.ts';
-import { mustRunTool, runTool, type ToolResult } from '../shared/tools.ts';
+import { mustRunTool, runTool, type ToolResult } from '../../daemon/system/tools.ts';
 import type { Timers } from '../timers.ts';
 
 export const repositoryLimits = { bytesMax: 256 << 20, filesMax: 100_000 };

@@ -1,6 +1,6 @@
 /** Serves `POST /git/PROJECT`. A webhook only causes a poll, so its body is never parsed and a replay does no harm. */
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import type { Mount } from '../../daemon/sdk/network.ts';
 
 /** GitHub's own limit. */

@@ -2,8 +2,8 @@
 import { lookup } from 'node:dns/promises';
 import { hostServiceOf, isExternalAddress } from '../../crdt/containers/host-services.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
-import { reasonOf } from '../shared/reason.ts';
-import { mustRunTool } from '../shared/tools.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
+import { mustRunTool } from '../../daemon/system/tools.ts';
 import { hasSystemd } from '../shared/unit.ts';
 import type { Reason } from '../../crdt/reason.ts';
 import type { PluginContext } from '../api.ts';

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { hostServiceOf } from '../../crdt/containers/host-services.ts';
 import type { ContainerRuntime, OutputLine, LogOptions } from '../container-runtime.ts';
-import { timestampFromMs, timestampFromSeconds } from '../shared/timestamps.ts';
+import { timestampFromMs, timestampFromSeconds } from '../../daemon/base/timestamps.ts';
 import { hasSystemd } from '../shared/unit.ts';
-import { mustRunTool } from '../shared/tools.ts';
-import { startProgram } from '../shared/start-program.ts';
+import { mustRunTool } from '../../daemon/system/tools.ts';
+import { startProgram } from '../../daemon/system/start-program.ts';
 import { conflict } from '../docker/engine/errors.ts';
 
 const isContainerId = (id: string): boolean => hostServiceOf(id) === null;

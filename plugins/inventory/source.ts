@@ -5,7 +5,7 @@
  */
 import { readFile, readdir, statfs } from 'node:fs/promises';
 import path from 'node:path';
-import { reasonOf } from '../shared/reason.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
 import type { Timers } from '../timers.ts';
 
 export interface Source {

@@ -5,7 +5,7 @@ import { bootIdFile } from '../../crdt/facts/boot-id.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { readSourceFile, readValue, type Source } from './source.ts';
 import { hasNetAdmin } from '../shared/network-rules.ts';
-import { isWritable } from '../shared/system-calls.ts';
+import { isWritable } from '../../daemon/base/system-calls.ts';
 
 export async function readKernel(source: Source): Promise<InventoryFact['kernel']> {
   const release = (await readSourceFile(source, 'proc/sys/kernel/osrelease')) ?? os.release();

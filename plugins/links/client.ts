@@ -1,6 +1,6 @@
 /** Finds a host of a linked cluster, verifies its identity, and sends it signed requests. */
 import { openAs } from '../../crdt/records.ts';
-import { asClusterError, refuse } from '../../daemon/errors.ts';
+import { asClusterError, refuse } from '../../daemon/base/errors.ts';
 import { memberOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { callOf, type HostTools, notFound, forbidden } from '../../daemon/sdk/operations.ts';
 import { openAuthority, pemOf, readIssuingKey } from '../../daemon/sdk/trust.ts';

@@ -1,7 +1,7 @@
 /** Runs commands in a linked cluster, under a login that an operator of that cluster has made through this host. */
 import { createReadStream } from 'node:fs';
 import { z } from 'zod';
-import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
+import { asClusterError, ClusterError, refuse } from '../../daemon/base/errors.ts';
 import { callOf, handle } from '../../daemon/sdk/operations.ts';
 import { sessionOf, nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';

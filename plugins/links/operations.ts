@@ -1,7 +1,7 @@
 /** Implements `link add`, `allow`, `ls` and `rm`. */
 import { isIPv6 } from 'node:net';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
-import { refuse, invalid } from '../../daemon/errors.ts';
+import { refuse, invalid } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { editDocument, tryDocument } from '../../daemon/sdk/edits.ts';
 import { assertCanActIn, assertLatest, handle, notFound } from '../../daemon/sdk/operations.ts';

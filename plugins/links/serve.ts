@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { z } from 'zod';
 import type { Hash } from '../../crdt/ids.ts';
 import { addressGroup, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { ClusterError, invalid } from '../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../daemon/base/errors.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
 import { memberOf } from '../../daemon/operations/operation.ts';

@@ -1,6 +1,6 @@
 /** Lets other plugins download what a linked cluster has published. */
 import type { Hash } from '../../crdt/ids.ts';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';

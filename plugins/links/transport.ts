@@ -2,7 +2,7 @@
 import { request } from 'node:https';
 import type { Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { OperationContext, StreamIo } from '../../daemon/operations/operation.ts';
 import { fromWireError, splitLines } from '../../daemon/sdk/network.ts';
 import { wireLineBytesMax, type ServerLine } from '../../daemon/operations/wire.ts';

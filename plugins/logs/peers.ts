@@ -1,7 +1,7 @@
 /** The requests between the hosts of an environment that need no operator: copying logs, and reading records. */
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import { sendRequest, serveRequests, type Streams } from '../../daemon/sdk/network.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { copySchema, takesCopies } from './copies.ts';

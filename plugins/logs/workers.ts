@@ -1,6 +1,6 @@
 /** Keeps a set of long-running activities going, restarts those that fail, and reports lasting failures. */
-import { reasonOf } from '../../daemon/errors.ts';
-import type { Symptom } from '../../daemon/health/problem.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
+import type { Symptom } from '../../daemon/base/problem.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 
 /** `text` and `todo` describe a failure. A change of `text` restarts the worker. */

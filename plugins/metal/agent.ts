@@ -2,7 +2,7 @@
 import type { Server } from 'node:http';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { type PluginContext, type ItemFailure, PluginError } from '../api.ts';
-import { reasonOf } from '../shared/reason.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { Provisioner } from './netboot/provisioner.ts';
 import { Partitions } from './systems/partitions.ts';
 import { Readiness } from './systems/readiness.ts';
@@ -12,8 +12,8 @@ import { mirrorPort } from '../../crdt/privileges/containers.ts';
 import { completeMirror, mirroredVersions, readPackages } from './systems/mirror.ts';
 import { listenHttp, sendFile } from './file-server.ts';
 import type { Hash } from '../../crdt/ids.ts';
-import { StateFile } from '../shared/state.ts';
-import { unlessBug } from '../shared/system-calls.ts';
+import { StateFile } from '../../daemon/system/state.ts';
+import { unlessBug } from '../../daemon/base/system-calls.ts';
 
 export class MetalAgent {
   readonly context: HostContext;

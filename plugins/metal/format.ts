@@ -1,6 +1,6 @@
 /** Text that the CLI and the web UI share. */
 import type { MachineRow, PackageChange } from './answers.ts';
-import { formatBytes } from '../shared/sizes.ts';
+import { formatBytes } from '../../daemon/base/sizes.ts';
 import type { InspectedDisk } from '../shared/block-devices.ts';
 
 export function formatDisk({ id, sizeBytes, contents }: InspectedDisk): string {

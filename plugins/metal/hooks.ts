@@ -2,8 +2,8 @@
 import { recordPut, metalFactOf, metalRecords, versionName, runningVersion } from './records.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { type Symptom, objectRefs } from '../../daemon/health/problem.ts';
-import { formatBytes } from '../shared/sizes.ts';
+import { type Symptom, objectRefs } from '../../daemon/base/problem.ts';
+import { formatBytes } from '../../daemon/base/sizes.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { formatDuration } from '../../crdt/durations.ts';
 import { provisionerRole } from './schema.ts';

@@ -1,6 +1,6 @@
 /** Reads the usage and availability of one host or service from the records in the log. */
 import type { HostId } from '../../crdt/ids.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { sum, usageNames } from '../../daemon/sdk/usage.ts';
 import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { UsageHistory, UsageName } from '../../daemon/sdk/answers.ts';

@@ -4,7 +4,7 @@ import { selfHost } from '../../daemon/sdk/operations.ts';
 import { hostFactOf } from '../../daemon/sdk/services.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { isRoutable, reportedInstances } from '../../daemon/sdk/plan.ts';
-import { runTool } from '../shared/tools.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 import { pidAt } from './host/connections.ts';
 import { isIpv4 } from './host/usable-routes.ts';
 import { instancesTopic } from '../../crdt/facts/instances-fact.ts';

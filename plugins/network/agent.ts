@@ -16,7 +16,7 @@ import { addressPort } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hostError, hostFailure } from '../shared/host-error.ts';
 import { hasNetAdmin } from '../shared/network-rules.ts';
-import { runTool } from '../shared/tools.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 import { uplinkMtu } from '../shared/uplinks.ts';
 import { Device, type LivePeers } from './host/device.ts';
 import { pathMtu, probe } from './host/probe.ts';
@@ -35,7 +35,7 @@ import {
   type Member,
   type Peer,
 } from './mesh.ts';
-import { defineState, StateFile } from '../shared/state.ts';
+import { defineState, StateFile } from '../../daemon/system/state.ts';
 
 const [text, nullable] = [z.string(), z.string().nullable()];
 const stored = z.object({

@@ -1,5 +1,5 @@
 /** Reports channels that cannot be reached. The other channels send that finding. */
-import { objectRefs } from '../../daemon/health/problem.ts';
+import { objectRefs } from '../../daemon/base/problem.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { activeChannels, channelRow } from './status.ts';
 

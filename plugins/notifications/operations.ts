@@ -2,7 +2,7 @@
 import { pointerOf } from '../../crdt/document/leaves.ts';
 import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';
-import { ClusterError, invalid, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, invalid, reasonOf } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { removalPuts } from '../../daemon/sdk/apply.ts';
 import { assertRole, editAndPlan, objectIds, tryDocument } from '../../daemon/sdk/edits.ts';
@@ -28,7 +28,7 @@ import {
 import { urlError, urlExamples } from './schema/channel-types.ts';
 import { senderKey } from './sender.ts';
 import { activeChannels, channelRow, onlineSenders, setupError } from './status.ts';
-import { definedFields } from '../shared/defined.ts';
+import { definedFields } from '../../daemon/base/defined.ts';
 
 type AddParams = ParamsOf<(typeof commands)['channel add']>;
 

@@ -1,7 +1,7 @@
 /** Decides what one sender must send to one channel. It does no I/O and has no timers. */
 import { count } from '../../crdt/listed.ts';
 import { ranks, type Finding } from '../../daemon/sdk/findings.ts';
-import { keyOf } from '../../daemon/health/problem.ts';
+import { keyOf } from '../../daemon/base/problem.ts';
 import type { Entry } from './ledger.ts';
 import type { Channel } from './schema.ts';
 

@@ -1,5 +1,5 @@
 /** Sends findings to the channels for which this host is a sender, and publishes what it has delivered. */
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import type { Finding } from '../../daemon/sdk/findings.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../api.ts';

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import * as client from 'openid-client';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
-import { ClusterError, invalid, refuse } from '../../daemon/errors.ts';
+import { ClusterError, invalid, refuse } from '../../daemon/base/errors.ts';
 import { issuerFetch } from './fetch.ts';
 import { describeFailure, isClientRefused, printable } from './failures.ts';
 import type { Issuer } from './schema.ts';

@@ -1,6 +1,6 @@
 /** The two steps of a person's login. */
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { memberOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { LoginAnswer } from '../../daemon/sdk/answers.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';

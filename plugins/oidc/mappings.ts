@@ -4,7 +4,7 @@ import { signOnSecretPrefix } from '../../crdt/files/secrets.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import { clusterName } from '../../crdt/compose/project-name.ts';
 import { hex } from '../../crdt/ids.ts';
-import { invalid, refuse } from '../../daemon/errors.ts';
+import { invalid, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { callOf, notFound, permissionList, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { createToken, revokeToken, rosterOf } from '../tokens/service.ts';

@@ -1,7 +1,7 @@
 /** Sets, shows and removes the issuer. */
 import { X509Certificate } from 'node:crypto';
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
-import { invalid, reasonOf, refuse } from '../../daemon/errors.ts';
+import { invalid, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { regularMembers } from '../../daemon/sdk/cluster.ts';
 import { editDocument, reportBypass } from '../../daemon/sdk/edits.ts';

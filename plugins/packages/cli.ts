@@ -11,11 +11,11 @@ import {
 } from '../../daemon/sdk/cli.ts';
 import { applyFile, printNotes } from '../../daemon/sdk/cli-files.ts';
 import { planLines, type Run } from '../../daemon/sdk/commands.ts';
-import { ClusterError, invalid } from '../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../daemon/base/errors.ts';
 import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 import { shippedNames } from './names.ts';
 import { Timers } from '../timers.ts';
-import { systemClock } from '../../daemon/clock.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
 
 export async function run(run: Run): Promise<number> {
   const { name: place = '', hints, envFile } = run.params as Readonly<Record<string, string>>;

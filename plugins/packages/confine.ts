@@ -10,7 +10,7 @@ import {
   type ObjectKind,
 } from '../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { fileError } from '../../daemon/sdk/apply.ts';
 import { refuse, type Converted, type Given } from './input.ts';

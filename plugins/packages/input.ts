@@ -12,7 +12,7 @@ import {
   type ComposeClient,
   type DesiredInput,
 } from '../../daemon/sdk/apply.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { callOf, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type commands from './commands.ts';

@@ -1,10 +1,10 @@
 /** Checks OpenSSH signatures with `ssh-keygen`. */
 import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { checkVersion } from '../shared/installation.ts';
-import { installCommand } from '../shared/packages.ts';
-import { runTool, type ToolResult } from '../shared/tools.ts';
+import { installCommand } from '../../daemon/system/packages.ts';
+import { runTool, type ToolResult } from '../../daemon/system/tools.ts';
 import { refuse, textOf, type Given } from './input.ts';
 
 const todo = "an admin can add the publisher's key to the role's `signers`, or use --unsigned";

@@ -16,7 +16,7 @@ import {
   type GrantKind,
 } from '../../crdt/privileges/project-claims.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
-import { invalid, refuse } from '../../daemon/errors.ts';
+import { invalid, refuse } from '../../daemon/base/errors.ts';
 import { envDoc, nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';

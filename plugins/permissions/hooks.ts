@@ -4,7 +4,7 @@ import {
   isAllowedPath,
   normalizePath,
 } from '../../crdt/privileges/host-paths.ts';
-import { refuse, invalid } from '../../daemon/errors.ts';
+import { refuse, invalid } from '../../daemon/base/errors.ts';
 import { editSettings, viewAfter } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';

@@ -13,7 +13,7 @@ import type { Service } from '../../crdt/objects.ts';
 import { repositoryOf } from '../../crdt/privileges/project-claims.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { ApplyValues } from '../../daemon/operations/operation-hooks.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';

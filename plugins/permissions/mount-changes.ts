@@ -2,7 +2,7 @@
 import { segmentsOf, withPuts, type LeafPut } from '../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
 import { nestedPaths, pathLeaves } from '../../crdt/privileges/nested-mounts.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import { envDoc } from '../../daemon/operations/operation.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 

@@ -17,7 +17,7 @@ import { equalLeaves, type LeafPut, type LeafValue } from '../../crdt/document/l
 import { renamed, snapshotOf } from './model/fields.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { approvalSetting, editAndPlan } from '../../daemon/sdk/edits.ts';
 import { approvesChangesPointer, directPointer } from './schema.ts';
 

@@ -1,5 +1,5 @@
 import { withMore } from '../../crdt/listed.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { Question } from './answers.ts';
 
 const namedMax = 100;

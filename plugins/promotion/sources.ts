@@ -1,6 +1,6 @@
 /** Opens the place that changes are promoted from: an environment of this cluster, a link or a file. */
 import type { Hash } from '../../crdt/ids.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { assertCanActIn, forbidden, mayView, type HostTools } from '../../daemon/sdk/operations.ts';

@@ -2,7 +2,7 @@
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
 import { count } from '../../crdt/listed.ts';
-import { problemId } from '../../daemon/health/problem.ts';
+import { problemId } from '../../daemon/base/problem.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { findHost } from '../../daemon/sdk/operations.ts';
 import { memberOf, nodeOf, sessionOf } from '../../daemon/operations/operation.ts';

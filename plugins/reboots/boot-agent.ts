@@ -1,7 +1,7 @@
 /** Has this host's boot accepted by the voters, answers other hosts' requests, and drains this host while it is disabled. */
 import { z } from 'zod';
 import type { NodeId } from '../../crdt/ids.ts';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import { sendRequest, serveRequests } from '../../daemon/sdk/network.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/plugin.ts';

@@ -1,5 +1,5 @@
 /** Reports reboots, and adds `env set release` and `env set reboots`. */
-import { invalid } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/base/errors.ts';
 import { editAndPlan, parseWindowSetting } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';

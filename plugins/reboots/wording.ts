@@ -2,7 +2,7 @@
 import { count } from '../../crdt/listed.ts';
 import type { Alarm, Reboot } from './protocol/records.ts';
 import type { ReleaseStatus } from './protocol/rules.ts';
-import { utcSecond } from '../shared/timestamps.ts';
+import { utcSecond } from '../../daemon/base/timestamps.ts';
 
 export function rebootText({ atMs, isClean }: Reboot): string {
   return `at ${utcSecond(atMs)} ${isClean ? 'after' : 'without'} a clean shutdown`;

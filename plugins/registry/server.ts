@@ -4,7 +4,7 @@ import { finished } from 'node:stream/promises';
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import { imageNameError } from '../../crdt/containers/image-name.ts';
 import { disconnectSignal, type Exchange, type Mount } from '../../daemon/sdk/network.ts';
-import { asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts';
+import { asClusterError, ClusterError, errorTable } from '../../daemon/base/errors.ts';
 import type { EditSession } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hashOf, manifestBytesMax, referencedBlobs } from '../docker/images/manifest.ts';

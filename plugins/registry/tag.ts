@@ -2,7 +2,7 @@
 import type commands from './commands.ts';
 import { imageNameError, imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import type { Hash } from '../../crdt/ids.ts';
-import { ClusterError, reasonOf, invalid } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, invalid } from '../../daemon/base/errors.ts';
 import { regularMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { replicaHostsOf } from '../../daemon/sdk/network.ts';
 import type { ImageRow } from '../../daemon/sdk/answers.ts';

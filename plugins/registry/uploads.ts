@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { createHash, randomUUID, type Hash } from 'node:crypto';
 import { PassThrough, type Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
-import { ClusterError, reasonOf, invalid } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, invalid } from '../../daemon/base/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { LatestFile } from '../../daemon/sdk/store.ts';
 import type { PluginKey } from '../api.ts';
 import { storeUnpacked } from '../docker/images/image-export.ts';
 import type { BlobRef } from '../docker/images/manifest.ts';
-import { defineState, readState } from '../shared/state.ts';
+import { defineState, readState } from '../../daemon/system/state.ts';
 import { recordOf, textAs } from '../../crdt/shapes.ts';
 
 export const uploadsKey: PluginKey<Uploads> = 'registry-uploads';

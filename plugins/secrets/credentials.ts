@@ -16,7 +16,7 @@ import { orderingBalancers, parseHookVariables } from '../sites/service.ts';
 import { usersBySecret } from './users.ts';
 import { isText } from './vault/entry.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
 import { secretOf } from '../notifications/schema.ts';

@@ -1,7 +1,7 @@
 /** Stores secrets during `apply`, and reports hosts that cannot get theirs. */
 import { firstOf, listed } from '../../crdt/listed.ts';
 import { startGuardAdvice, resultOf, type CheckResult } from '../../daemon/sdk/health.ts';
-import { objectRefs } from '../../daemon/health/problem.ts';
+import { objectRefs } from '../../daemon/base/problem.ts';
 import { defineHooks, type ApplyValues } from '../../daemon/operations/operation-hooks.ts';
 import { guardPasswords } from './operations/repository-passwords.ts';
 import {
@@ -19,7 +19,7 @@ import { nodeOf, type OperationContext } from '../../daemon/operations/operation
 import { withheldReason } from '../reboots/service.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { objectIds } from '../../daemon/sdk/edits.ts';
 import {
   decodeValue,

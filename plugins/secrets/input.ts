@@ -3,7 +3,7 @@ import { envWarnings, readEnvText, type EnvLine } from '../../crdt/compose/env-t
 import { decodeFile } from '../../crdt/file/file-text.ts';
 import { FileErrors } from '../../crdt/file/file-tree.ts';
 import { secretBytesMax, secretNameError } from '../../crdt/files/secrets.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 
 const quoting = 'put a value with line breaks or special characters in single quotes';
 

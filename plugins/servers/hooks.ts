@@ -1,5 +1,5 @@
 /** Adds the servers' settings, and reports those that cannot work as intended. */
-import type { Symptom } from '../../daemon/health/problem.ts';
+import type { Symptom } from '../../daemon/base/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { NetworkServerRow } from './commands.ts';

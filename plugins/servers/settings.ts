@@ -1,6 +1,6 @@
 /** The keys of `trellis env set` for DNS, time and mail. */
 import { readHostAddress } from '../../crdt/addresses/host-address.ts';
-import { ClusterError, invalid } from '../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { assertRole, editSettings, settingItems } from '../../daemon/sdk/edits.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';

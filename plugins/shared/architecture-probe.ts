@@ -5,7 +5,7 @@
 import { chmod, writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { programOutput } from './start-program.ts';
+import { programOutput } from '../../daemon/system/start-program.ts';
 
 const exitCode = 42;
 const runMsMax = 2_000;

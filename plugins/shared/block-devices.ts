@@ -1,8 +1,8 @@
 /** Identifies disks, and determines whether they hold data. Nothing in this module writes to a disk. */
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
-import { runTool, mustRunTool } from './tools.ts';
-import { reasonOf } from './reason.ts';
+import { runTool, mustRunTool } from '../../daemon/system/tools.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { firstOf } from '../../crdt/listed.ts';
 
 export interface BlockDevice {

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import { installCommand } from './packages.ts';
-import { runTool } from './tools.ts';
+import { installCommand } from '../../daemon/system/packages.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 
 /** Returns why this host cannot use btrfs, or null if it can. */
 export async function btrfsProblem(): Promise<string | null> {

@@ -4,7 +4,7 @@
  */
 import { readFile, readdir, readlink, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { isCode, orNull } from './system-calls.ts';
+import { isCode, orNull } from '../../daemon/base/system-calls.ts';
 
 /** Identifies a mounted file system. It stays the same across reboots as long as the disk does. */
 export interface Disk {

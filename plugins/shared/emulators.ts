@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { architecturesOf } from '../../crdt/containers/platforms.ts';
-import { isInContainer } from './container.ts';
+import { isInContainer } from '../../daemon/system/container.ts';
 import { probeArchitectures } from './architecture-probe.ts';
-import { readTextOrEmpty } from './system-calls.ts';
+import { readTextOrEmpty } from '../../daemon/base/system-calls.ts';
 
 const directory = 'proc/sys/fs/binfmt_misc';
 

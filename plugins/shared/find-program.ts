@@ -1,8 +1,8 @@
 /** Finds a program and reads its version, which is cached until another file takes the program's place. */
 import { statSync } from 'node:fs';
-import { programPath } from './install-package.ts';
-import { programTable } from './packages.ts';
-import { programOutput } from './start-program.ts';
+import { programPath } from '../../daemon/system/install-package.ts';
+import { programTable } from '../../daemon/system/packages.ts';
+import { programOutput } from '../../daemon/system/start-program.ts';
 
 export interface FoundProgram {
   /** Null if the program does not report one. */

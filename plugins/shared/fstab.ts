@@ -1,8 +1,8 @@
 /** Manages the /etc/fstab entries of pools and storage paths, so that they are mounted at boot without the daemon. */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
-import { readText, writeFileAtomic } from './atomic-file.ts';
-import { oneAtATime } from './one-at-a-time.ts';
+import { readText, writeFileAtomic } from '../../daemon/system/atomic-file.ts';
+import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
 import { runSlow } from './run-slow.ts';
 
 interface FstabEntry {

@@ -2,10 +2,10 @@
 import type { PluginContext } from '../api.ts';
 import { findProgram } from './find-program.ts';
 import { hostError } from './host-error.ts';
-import { canInstall, installPackage, programPath } from './install-package.ts';
-import { oneAtATime } from './one-at-a-time.ts';
-import { installCommand, isOlder, programTable } from './packages.ts';
-import { runTool } from './tools.ts';
+import { canInstall, installPackage, programPath } from '../../daemon/system/install-package.ts';
+import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
+import { installCommand, isOlder, programTable } from '../../daemon/system/packages.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 import { hasSystemd } from './unit.ts';
 
 export interface Installable {

@@ -1,6 +1,6 @@
 /** Lists the host's addresses. Unlike `os.networkInterfaces`, it includes interfaces that are down. */
 import { readNetwork } from '../../crdt/addresses/networks.ts';
-import { mustRunTool } from './tools.ts';
+import { mustRunTool } from '../../daemon/system/tools.ts';
 
 export interface InterfaceAddress {
   readonly link: string;

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import type { PluginContext } from '../api.ts';
 import type { DesiredFile } from '../files-api.ts';
 import { hostError } from './host-error.ts';
-import { orNull } from './system-calls.ts';
+import { orNull } from '../../daemon/base/system-calls.ts';
 
 /** Everything needed to write a file. It is gathered first, so that a failure leaves the existing file untouched. */
 export interface Writable {

@@ -2,15 +2,15 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../api.ts';
-import { readText, writeIfChanged } from './atomic-file.ts';
+import { readText, writeIfChanged } from '../../daemon/system/atomic-file.ts';
 import { hostError } from './host-error.ts';
 import { Installation, type Installable } from './installation.ts';
 import { hasNetAdmin } from './network-rules.ts';
-import { keepDomainLine } from './selinux.ts';
+import { keepDomainLine } from '../../daemon/system/selinux.ts';
 import { Unit, type UnitDirs, type UnitSpec } from './unit.ts';
-import { mustRunTool } from './tools.ts';
-import { timeoutFactor } from './timeout-factor.ts';
-import { sendSignal } from './system-calls.ts';
+import { mustRunTool } from '../../daemon/system/tools.ts';
+import { timeoutFactor } from '../../daemon/base/timeout-factor.ts';
+import { sendSignal } from '../../daemon/base/system-calls.ts';
 
 export interface ProgramSpec
   extends Installable, Pick<UnitSpec, 'name' | 'description' | 'unitLines'> {

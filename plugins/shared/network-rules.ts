@@ -1,6 +1,6 @@
 /** Helpers for the plugins that manage packet filter rules. */
 import type { ItemFailure } from '../api.ts';
-import { readTextOrEmpty } from './system-calls.ts';
+import { readTextOrEmpty } from '../../daemon/base/system-calls.ts';
 
 /** CAP_NET_ADMIN, from capabilities(7). */
 const netAdmin = 1n << 12n;

@@ -1,4 +1,4 @@
-import { launch } from './launcher.ts';
+import { launch } from '../../daemon/system/launcher.ts';
 
 /** Runs a program that may take minutes, and returns its output. Rejects with the last line of its error output. */
 export async function runSlow(program: string, ...args: readonly string[]): Promise<string> {

@@ -5,11 +5,11 @@
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { writeIfChanged } from './atomic-file.ts';
-import { mustRunTool, runTool } from './tools.ts';
-import { startProgram } from './start-program.ts';
+import { writeIfChanged } from '../../daemon/system/atomic-file.ts';
+import { mustRunTool, runTool } from '../../daemon/system/tools.ts';
+import { startProgram } from '../../daemon/system/start-program.ts';
 import { once } from 'node:events';
-import { sendSignal } from './system-calls.ts';
+import { sendSignal } from '../../daemon/base/system-calls.ts';
 
 export interface UnitSpec {
   /** The unit is `trellis-NAME.service`, and its run directory is `/run/trellis/NAME`. */

@@ -2,7 +2,7 @@ import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../api.ts';
 import type { Hash } from '../../crdt/ids.ts';
-import { mustRunTool } from './tools.ts';
+import { mustRunTool } from '../../daemon/system/tools.ts';
 
 const unpackTimeoutMs = 60_000;
 

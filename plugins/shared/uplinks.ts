@@ -1,5 +1,5 @@
 /** Finds the network interfaces through which a host reaches other machines. */
-import type { CommandResult } from './launcher.ts';
+import type { CommandResult } from '../../daemon/system/launcher.ts';
 
 export type RunIp = (args: readonly string[]) => Promise<CommandResult>;
 

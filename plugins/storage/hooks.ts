@@ -15,7 +15,7 @@ import {
 } from './operations/replica-problems.ts';
 import { storageRows } from './operations/storage-rows.ts';
 import { mountNotes, soleStorageCopies, soleImageVolumes } from './operations/sole-copies.ts';
-import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
+import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
 import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { tiesToHost } from '../../daemon/sdk/storage.ts';
 import { instancesTopic } from '../../crdt/facts/instances-fact.ts';

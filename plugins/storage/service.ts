@@ -19,7 +19,7 @@ import { intervalMsOf } from './host/storage-status.ts';
 import { lagMsMax } from './host/version-tracker.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { HostTools } from '../../daemon/sdk/operations.ts';
-import { reasonOf, refuse } from '../../daemon/errors.ts';
+import { reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { missingRoleReason } from '../../daemon/sdk/plan.ts';
 import { instanceRows } from '../../daemon/sdk/services.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';

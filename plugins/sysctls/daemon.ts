@@ -5,9 +5,9 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { definePlugin } from '../../daemon/plugin.ts';
 import type { ItemFailure, Plugin, ReconcileOutcome } from '../api.ts';
-import { writeIfChanged } from '../shared/atomic-file.ts';
-import { reasonOf } from '../shared/reason.ts';
-import { defineState, StateFile } from '../shared/state.ts';
+import { writeIfChanged } from '../../daemon/system/atomic-file.ts';
+import { reasonOf } from '../../daemon/base/error-reason.ts';
+import { defineState, StateFile } from '../../daemon/system/state.ts';
 import { conflict } from '../shared/network-rules.ts';
 
 type Sysctl = Readonly<Record<'name' | 'value' | 'role', string>>;

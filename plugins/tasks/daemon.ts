@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { logsKey } from '../logs/service.ts';
-import { isInContainer } from '../shared/container.ts';
+import { isInContainer } from '../../daemon/system/container.ts';
 import { taskOperations } from './operations/tasks.ts';
 import { runnerKey, TaskRunner } from './runner.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';

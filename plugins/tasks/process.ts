@@ -5,14 +5,14 @@ import { closeSync, existsSync, openSync, readFileSync, readSync, statSync } fro
 import { writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { isoOf } from '../../daemon/sdk/cluster.ts';
-import { writeFileAtomic } from '../shared/atomic-file.ts';
+import { writeFileAtomic } from '../../daemon/system/atomic-file.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
 import { formatCommand } from './format.ts';
-import { defineState, readState } from '../shared/state.ts';
-import { runTool } from '../shared/tools.ts';
-import { unlessGone } from '../shared/system-calls.ts';
+import { defineState, readState } from '../../daemon/system/state.ts';
+import { runTool } from '../../daemon/system/tools.ts';
+import { unlessGone } from '../../daemon/base/system-calls.ts';
 import { shellQuote } from '../../crdt/text.ts';
 
 const outputBytesMax = 1 << 20;

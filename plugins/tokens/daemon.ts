@@ -4,14 +4,14 @@ import commands, { type TokenRow } from './commands.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { defineFact } from '../../crdt/facts/topic.ts';
 import { hex } from '../../crdt/ids.ts';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { isoOf, regularMembers } from '../../daemon/sdk/cluster.ts';
 import { handle, notFound, permissionList } from '../../daemon/sdk/operations.ts';
 import { hostFactOf } from '../../daemon/sdk/services.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { defineState, StateFile } from '../shared/state.ts';
+import { defineState, StateFile } from '../../daemon/system/state.ts';
 import { createToken, hasToken, localMember, members, revokeToken } from './records.ts';
 import { addressPort } from '../../daemon/sdk/network.ts';
 

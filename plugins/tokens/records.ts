@@ -1,6 +1,6 @@
 /** Creates and revokes the operator records of tokens. */
 import { seal, type OperatorRecord } from '../../crdt/records.ts';
-import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { systemCrypto } from '../../daemon/sdk/codes.ts';

@@ -5,7 +5,7 @@ import { ownSecretPrefix, signOnSecretPrefix } from '../../crdt/files/secrets.ts
 import type { HostId } from '../../crdt/ids.ts';
 import { isOnline, type EnvView, type HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { asClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
+import { asClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { jobLeaseOf } from '../../daemon/sdk/leases.ts';

@@ -1,7 +1,7 @@
 /** Reports new versions of images, and deploys them. */
 import commands from './commands.ts';
 import { isOnline } from '../../crdt/model.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { editDocument, parseWindowSetting } from '../../daemon/sdk/edits.ts';
@@ -15,7 +15,7 @@ import {
 } from '../../daemon/sdk/operations.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { StateFile } from '../shared/state.ts';
+import { StateFile } from '../../daemon/system/state.ts';
 import { automationName, removeAutomation, setUpAutomation } from '../tokens/service.ts';
 import { outdatedImages, registryHost } from './outdated.ts';
 import { RegistryMemory } from './registry-client.ts';

@@ -1,5 +1,5 @@
 /** Adds `env set updates.check`, and follows deployments. */
-import { invalid } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/base/errors.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';

@@ -6,7 +6,7 @@ import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import { isRegistrySecret, registryOf } from '../../crdt/containers/registries.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
-import { reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { runtimeOf } from '../../daemon/sdk/images.ts';
 import { nearestHost, reportStep } from '../../daemon/sdk/operations.ts';

@@ -8,7 +8,7 @@ import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { RegistryAccess } from '../container-runtime.ts';
 import { KeyedQueue } from '../docker/queues.ts';
 import { requireProgram } from '../shared/installation.ts';
-import { runTool } from '../shared/tools.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 import { isVersion, tagOf } from './versions.ts';
 
 const manifestTypes = [

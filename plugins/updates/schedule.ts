@@ -1,14 +1,14 @@
 /** Runs the daily check and the automatic updates. Both call this host's own API. */
 import { z } from 'zod';
 import { firstOf } from '../../crdt/listed.ts';
-import { asClusterError, reasonOf } from '../../daemon/errors.ts';
+import { asClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { TypedClient } from '../../daemon/sdk/operations.ts';
 import { heldDeployment, openDeployment } from '../../daemon/sdk/services.ts';
 import { isOpen, zoneOffset } from '../../daemon/sdk/schedule.ts';
 import { announce } from '../notifications/service.ts';
-import { defineState, StateFile } from '../shared/state.ts';
+import { defineState, StateFile } from '../../daemon/system/state.ts';
 import {
   automationName,
   automationSecret,

@@ -5,7 +5,7 @@ import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';
 import { editAndPlan, tryDocument, viewAfter } from '../../daemon/sdk/edits.ts';

@@ -1,5 +1,5 @@
 /** Reports an upgrade that has failed, awaits approval or is in progress. */
-import { objectRefs } from '../../daemon/health/problem.ts';
+import { objectRefs } from '../../daemon/base/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
 import type { UpgradeStatus } from './answers.ts';

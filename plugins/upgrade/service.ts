@@ -6,7 +6,7 @@ import { hostNames } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
-import { unlessFailing } from '../shared/system-calls.ts';
+import { unlessFailing } from '../../daemon/base/system-calls.ts';
 
 /** Later releases read this from disk, so it may only gain optional fields. */
 export const baselineShape = z.object({

@@ -1,6 +1,6 @@
 /** Implements `trellis project set-variables`. */
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
-import { invalid } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/base/errors.ts';
 import { readFileText } from '../../daemon/sdk/cli-files.ts';
 import { callOperation, show, usageError } from '../../daemon/sdk/cli.ts';
 import type { Run } from '../../daemon/sdk/commands.ts';

@@ -12,7 +12,7 @@ import { compareText } from '../../crdt/codec.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
-import { invalid, refuse } from '../../daemon/errors.ts';
+import { invalid, refuse } from '../../daemon/base/errors.ts';
 import { hasPassword, isHarmlessValue, isSecretName } from '../../crdt/compose/secrets/guess.ts';
 import {
   projectSettingPut,

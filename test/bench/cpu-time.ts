@@ -1,7 +1,7 @@
 /** Divides the CPU time of the hosts' processes between Trellis and Docker. Both include the programs that they have run. */
 import { readFileSync, readdirSync } from 'node:fs';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import { unlessGone } from '../../plugins/shared/system-calls.ts';
+import { unlessGone } from '../../daemon/base/system-calls.ts';
 
 export interface CpuSeconds {
   readonly own: number;

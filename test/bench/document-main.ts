@@ -3,12 +3,12 @@
  * the directory, which no daemon may be using. Prints the timings in milliseconds as JSON.
  */
 import { performance } from 'node:perf_hooks';
-import { systemClock } from '../../daemon/clock.ts';
-import { defaultConfig } from '../../daemon/config.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
 import { TrellisNode } from '../../daemon/node.ts';
-import type { Log, Network } from '../../daemon/ports.ts';
-import { systemRandom } from '../../daemon/random.ts';
+import type { Log, Network } from '../../daemon/base/ports.ts';
+import { systemRandom } from '../../daemon/base/random.ts';
 import { openStore } from '../../daemon/store/open-store.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 

@@ -3,7 +3,7 @@
  * replans after one host has changed. Arguments: the number of hosts, services and rounds. Prints CPU times in
  * milliseconds as JSON.
  */
-import { directCalls } from '../../daemon/plugin-calls.ts';
+import { directCalls } from '../../daemon/base/plugin-calls.ts';
 import { createHash } from 'node:crypto';
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -16,7 +16,7 @@ import type { PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
 import { buildEnvView } from '../../crdt/view.ts';
 import type { CommittedPlan, FactEntry, NodeApi } from '../../daemon/node-api.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
 import { plan } from '../../daemon/plan/plan.ts';
 import { propose } from '../../daemon/operations/planning/planning.ts';
 import { MemoryDocument } from '../property/plan/arbitraries.ts';

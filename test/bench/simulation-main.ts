@@ -6,8 +6,8 @@
  * the busiest node. Only the busiest counts because real nodes run in parallel, while simulated ones run sequentially.
  */
 import type { Hash } from '../../crdt/ids.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { TrellisWorld } from '../sim/trellis-world.ts';
 
 export interface SimulatedEdits {

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { silentLog } from '../../daemon/logger.ts';
+import { silentLog } from '../../daemon/base/logger.ts';
 import { fileNameOf } from '../../daemon/store/durable.ts';
 import { FileStorage } from '../../daemon/store/file-storage.ts';
 import { frameOverheadBytes, headerBytes } from '../../daemon/store/framing.ts';

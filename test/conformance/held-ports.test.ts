@@ -13,7 +13,7 @@ const prelude = `
   import { text } from 'node:stream/consumers';
   import { Ipv6Ports } from '${source('plugins/names/host/ipv6-ports.ts')}';
   import { Timers } from '${source('plugins/timers.ts')}';
-  import { systemClock } from '${source('daemon/clock.ts')}';
+  import { systemClock } from '${source('daemon/base/clock.ts')}';
   const timers = new Timers(systemClock);
   const serve = (port, host, answer) =>
     once(createServer((socket) => socket.end(answer)).listen(port, host), 'listening');

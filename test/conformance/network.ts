@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from 'vitest';
 import type { NodeId } from '../../crdt/ids.ts';
-import type { Network } from '../../daemon/ports.ts';
+import type { Network } from '../../daemon/base/ports.ts';
 
 export interface NetworkHarness {
   readonly nodes: readonly { readonly id: NodeId; readonly network: Network }[];

@@ -1,5 +1,5 @@
-import { defaultConfig } from '../../daemon/config.ts';
-import type { Network } from '../../daemon/ports.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
+import type { Network } from '../../daemon/base/ports.ts';
 import { eventually } from '../await.ts';
 import { defaultNetwork } from '../sim/sim-network.ts';
 import type { SimNode, SimPorts } from '../sim/world.ts';

@@ -3,7 +3,7 @@
  * diverge. The caller provides a harness whose `settle` waits for pending writes.
  */
 import { describe, expect, test } from 'vitest';
-import type { Storage } from '../../daemon/ports.ts';
+import type { Storage } from '../../daemon/base/ports.ts';
 
 export interface StorageHarness {
   /** Opens the storage as a starting daemon would. Calling it again first closes the previous one cleanly. */

@@ -4,7 +4,7 @@ import { base32nopad } from '@scure/base';
 import fastify from 'fastify';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { addRoutes } from '../../daemon/api/routes.ts';
-import { systemClock } from '../../daemon/clock.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
 import { allOperations } from '../../daemon/operations/all-operations.ts';
 import { totpCode } from '../../daemon/trust/second-factor.ts';
 import { eventually } from '../await.ts';

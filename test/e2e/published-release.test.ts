@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { buildBundle } from '../../bootstrap/build.ts';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
-import { version } from '../../daemon/version.ts';
+import { version } from '../../daemon/base/version.ts';
 import { eventually } from '../await.ts';
 import { cached } from '../testbed/cached-files.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';

@@ -11,7 +11,7 @@ import { TestCluster } from '../testbed/cluster.ts';
 import { guestAddress, SelinuxGuest, selinuxImage } from '../testbed/selinux-guest.ts';
 import { Testbed } from '../testbed/testbed.ts';
 import { tourLines } from '../testbed/tour.ts';
-import { version } from '../../daemon/version.ts';
+import { version } from '../../daemon/base/version.ts';
 
 const floatingAddress = '10.44.0.101';
 const timeoutFactor = '10';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { buildBundle } from '../../bootstrap/build.ts';
 import { addOtherRuntime } from '../../bootstrap/other-architecture.ts';
-import { version } from '../../daemon/version.ts';
+import { version } from '../../daemon/base/version.ts';
 import { BankProject } from '../testbed/bank-project.ts';
 import { bundleCommit, releasedCommits } from '../testbed/bundled-cluster.ts';
 import { GuideShell } from '../testbed/guide-shell.ts';

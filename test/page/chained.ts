@@ -1,5 +1,5 @@
 /** A simulated cluster whose environments form a chain. The first host is in `prod`, and commands run there. */
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { ChangeList, PromoteAnswer } from '../../plugins/promotion/answers.ts';
 import { PageWorld, type Actor } from './world.ts';
 import { hostile } from './small.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Hash } from '../../crdt/ids.ts';
-import { silentLog as log } from '../../daemon/logger.ts';
+import { silentLog as log } from '../../daemon/base/logger.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import { agentKey, CheckAgent } from '../../plugins/checks/agent/agent.ts';
@@ -16,7 +16,7 @@ import { launch, pageOf } from './browser.ts';
 import { hostile } from './small.ts';
 import { PageWorld } from './world.ts';
 import { Timers } from '../../plugins/timers.ts';
-import { systemClock } from '../../daemon/clock.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'trellis-checks-'));
 const file = join(dir, 'watched');

@@ -5,7 +5,7 @@
 import type { HostId } from '../../crdt/ids.ts';
 import { openAs } from '../../crdt/records.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
 import { bootstrapCluster } from '../../daemon/trust/authority.ts';
 import type { CertificateAuthority } from '../../daemon/trust/certificates.ts';
 import { unlockOperator } from '../../daemon/trust/operators.ts';

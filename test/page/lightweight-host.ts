@@ -10,11 +10,11 @@ import {
   type InstanceFact,
   type InstancesFact,
 } from '../../crdt/facts/instances-fact.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
-import { defaultConfig } from '../../daemon/config.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
 import { leaseFactOf, leaseTopic } from '../../daemon/exclusive/facts.ts';
 import { Membership } from '../../daemon/membership/membership.ts';
-import type { Timer } from '../../daemon/ports.ts';
+import type { Timer } from '../../daemon/base/ports.ts';
 import { Facts } from '../../daemon/replication/facts.ts';
 import { decodeMessage, encodeMessage } from '../../daemon/replication/wire.ts';
 import type { Message } from '../../daemon/replication/wire.ts';

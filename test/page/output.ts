@@ -2,7 +2,7 @@
  * Generates the log output of simulated containers. The configured lines repeat at one per second, and start over after
  * each restart.
  */
-import { timestampFromMs } from '../../plugins/shared/timestamps.ts';
+import { timestampFromMs } from '../../daemon/base/timestamps.ts';
 import type { InstanceRun, OutputLine } from '../../plugins/container-runtime.ts';
 
 const lineEveryMs = 1_000;

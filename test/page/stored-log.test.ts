@@ -13,7 +13,7 @@ import { hostile } from './small.ts';
 import { PageStreams } from './streams.ts';
 import { PageWorld } from './world.ts';
 import { Timers } from '../../plugins/timers.ts';
-import { systemClock } from '../../daemon/clock.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'trellis-logs-'));
 const rigs: LogRig[] = [];

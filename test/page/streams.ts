@@ -1,6 +1,6 @@
 /** In-memory message streams between simulated daemons. They replace the socket-based streams of `net/`. */
 import type { NodeId } from '../../crdt/ids.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { PeerNetwork } from '../../daemon/net/peer-network.ts';
 import type { MessageStream } from '../../daemon/net/rpc.ts';
 

@@ -16,9 +16,9 @@ import { seal } from '../../crdt/records.ts';
 import type { OperatorRecord } from '../../crdt/records.ts';
 import { createApi } from '../../daemon/api/create-api.ts';
 import type { Api } from '../../daemon/api/create-api.ts';
-import { systemClock } from '../../daemon/clock.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
-import { silentLog } from '../../daemon/logger.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { silentLog } from '../../daemon/base/logger.ts';
 import type { EditSession } from '../../daemon/node-api.ts';
 import type {
   LoginAnswer,
@@ -26,7 +26,7 @@ import type {
 } from '../../daemon/operations/operators/operator-answers.ts';
 import { yieldToEventLoop } from '../../daemon/operations/yielding.ts';
 import { describeLogin } from '../../daemon/operations/operators/operator.ts';
-import type { Clock } from '../../daemon/ports.ts';
+import type { Clock } from '../../daemon/base/ports.ts';
 import { issueCertificate } from '../../daemon/trust/certificates.ts';
 import { createLogin } from '../../daemon/trust/login.ts';
 import { wallStartMs } from '../sim/sim-clock.ts';

@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { camelCase, parseArgs } from '../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../daemon/cli/complete.ts';
-import { suggest } from '../../daemon/cli/suggest.ts';
+import { suggest } from '../../daemon/base/suggest.ts';
 import { commands } from '../../daemon/cli/table.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { editDistance } from '../../crdt/text.ts';
 import { globalFlags } from '../../daemon/cli/spec.ts';
 

@@ -5,7 +5,7 @@ import type { ObjectId } from '../../crdt/ids.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { pickPointer } from '../../crdt/document/conflicts.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
-import { defaultConfig } from '../../daemon/config.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
 import { Documents } from '../../daemon/replication/documents.ts';
 import { ClusterKit } from '../cluster-kit.ts';
 import { SimCrypto } from '../sim/sim-crypto.ts';

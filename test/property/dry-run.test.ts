@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { knownLevel } from '../../crdt/levels.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import { type StorageFact, storageTopic } from '../../crdt/facts/storage-fact.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import { applyOperations } from '../../daemon/operations/desired/apply.ts';

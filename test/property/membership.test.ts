@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { NodeId } from '../../crdt/ids.ts';
-import { defaultConfig } from '../../daemon/config.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
 import { Membership, type StatusChange } from '../../daemon/membership/membership.ts';
 import { parseBody, toBody, type Message, type Rumor } from '../../daemon/membership/messages.ts';
 import { SimRandom } from '../sim/sim-random.ts';

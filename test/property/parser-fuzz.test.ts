@@ -30,7 +30,7 @@ import { parseUpstream } from '../../plugins/servers/schema.ts';
 import { parseRequest } from '../../plugins/upgrade/request.ts';
 import { sampleKey } from '../unit/accounts/sample-key.ts';
 import { parseChangeFile } from '../../plugins/promotion/model/change-file.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { openRequest, requestCharsMax } from '../../plugins/links/request.ts';
 import { parseAddress } from '../../plugins/links/operations.ts';
 import { channelTypes, urlError } from '../../plugins/notifications/schema/channel-types.ts';

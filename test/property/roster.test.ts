@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { hex } from '../../crdt/ids.ts';
 import { consentBytes, seal } from '../../crdt/records.ts';
 import type { AnyRecord, SignedBytes } from '../../crdt/records.ts';
-import type { KeyPair } from '../../daemon/ports.ts';
+import type { KeyPair } from '../../daemon/base/ports.ts';
 import { Roster } from '../../daemon/replication/access/roster.ts';
 import { ClusterKit } from '../cluster-kit.ts';
 import { SimCrypto } from '../sim/sim-crypto.ts';

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { readJsonLines } from '../../daemon/api/lines.ts';
-import { systemClock } from '../../daemon/clock.ts';
-import { ClusterError } from '../../daemon/errors.ts';
-import { silentLog } from '../../daemon/logger.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
+import { silentLog } from '../../daemon/base/logger.ts';
 import { CallGuard } from '../../daemon/operations/remote.ts';
 import { base32, canonical, unbase32 } from '../../daemon/trust/base32.ts';
 import { dnsLabelOf } from '../../daemon/trust/identity.ts';

@@ -4,7 +4,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { hex } from '../../crdt/ids.ts';
-import type { KeyPair, Storage } from '../../daemon/ports.ts';
+import type { KeyPair, Storage } from '../../daemon/base/ports.ts';
 import { isAccepted, Ledger } from '../../plugins/reboots/protocol/ledger.ts';
 import {
   createProof,

@@ -4,8 +4,8 @@
  */
 import { describe, expect, test } from 'vitest';
 import type { ObjectId } from '../../crdt/ids.ts';
-import { defaultConfig } from '../../daemon/config.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { serviceLeaves, TrellisWorld } from './trellis-world.ts';
 
 const ids = { service: 'a'.repeat(16) as ObjectId, role: 'b'.repeat(16) as ObjectId };

@@ -4,9 +4,9 @@
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
-import { defaultConfig, type Config } from '../../daemon/config.ts';
+import { defaultConfig, type Config } from '../../daemon/base/config.ts';
 import { Membership, type StatusChange } from '../../daemon/membership/membership.ts';
-import type { Timer } from '../../daemon/ports.ts';
+import type { Timer } from '../../daemon/base/ports.ts';
 import { World, type SimNode, type SimPorts, type WorldOptions } from './world.ts';
 
 export interface SeenChange extends StatusChange {

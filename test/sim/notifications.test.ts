@@ -2,11 +2,11 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { encode } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
-import { defaultConfig } from '../../daemon/config.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
 import { findingsIn } from '../../daemon/health/findings/findings.ts';
 import { situationOf } from '../../daemon/health/situation.ts';
 import type { Finding } from '../../daemon/health/findings/finding.ts';
-import { silentLog } from '../../daemon/logger.ts';
+import { silentLog } from '../../daemon/base/logger.ts';
 import type { ChannelRow } from '../../plugins/notifications/answers.ts';
 import type { Failure, Message } from '../../plugins/notifications/delivery/message.ts';
 import { Sender } from '../../plugins/notifications/sender.ts';

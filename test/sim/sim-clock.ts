@@ -2,7 +2,7 @@
  * The clock of one simulated process. It drifts at the host's rate, is unrelated to other hosts' clocks, and resets
  * when the process restarts, like `performance.now()`. Only the wall clock can jump.
  */
-import type { Clock, Timer } from '../../daemon/ports.ts';
+import type { Clock, Timer } from '../../daemon/base/ports.ts';
 import type { Life, SimHost } from './sim-host.ts';
 import type { Scheduler } from './scheduler.ts';
 import { traceKind, type Trace } from './trace.ts';

@@ -5,7 +5,7 @@
  */
 import { hash } from 'node:crypto';
 import { equalBytes } from '../../crdt/codec.ts';
-import type { Crypto, KeyPair } from '../../daemon/ports.ts';
+import type { Crypto, KeyPair } from '../../daemon/base/ports.ts';
 
 export class SimCrypto implements Crypto {
   sha256(bytes: Uint8Array): Uint8Array {

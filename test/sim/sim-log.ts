@@ -2,7 +2,7 @@
  * Counts log events, so that a test can verify that it reached a code path, and keeps the most recent ones for failure
  * reports.
  */
-import type { Log } from '../../daemon/ports.ts';
+import type { Log } from '../../daemon/base/ports.ts';
 
 export interface LogLine {
   readonly atMs: number;

@@ -9,7 +9,7 @@
  * This is deliberately harsher than TCP: frames are also lost and duplicated within an open connection.
  */
 import type { NodeId } from '../../crdt/ids.ts';
-import type { Network } from '../../daemon/ports.ts';
+import type { Network } from '../../daemon/base/ports.ts';
 import type { Life, SimHost } from './sim-host.ts';
 import type { SimRandom } from './sim-random.ts';
 import type { ScheduledEvent, Scheduler } from './scheduler.ts';

@@ -5,7 +5,7 @@
  * `fork(label)` depends only on the seed and the label, not on how many numbers were generated. Using an extra number
  * in one node, link or disk therefore cannot affect another. Nodes never share a generator.
  */
-import type { Random } from '../../daemon/ports.ts';
+import type { Random } from '../../daemon/base/ports.ts';
 
 export class SimRandom implements Random {
   readonly #seed: string;

@@ -5,7 +5,7 @@
  * of the queue, may tear the next append, and loses the rest. Replacing a whole file is atomic. Other faults
  * (`flipByte`, `lose`, `isFull`) happen only when a test requests them.
  */
-import type { Damage, Storage } from '../../daemon/ports.ts';
+import type { Damage, Storage } from '../../daemon/base/ports.ts';
 import type { Life, SimHost } from './sim-host.ts';
 import type { SimRandom } from './sim-random.ts';
 import type { Scheduler } from './scheduler.ts';

@@ -1,6 +1,6 @@
 /** Runs the real updater on models of hosts that lose power, hear each other late, and boot bad versions. */
 import { expect, test } from 'vitest';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { systemStatus } from '../../plugins/metal/systems/status.ts';

@@ -6,7 +6,7 @@ import { decode } from '../../crdt/codec.ts';
 import { hex, type Hash, type ObjectId } from '../../crdt/ids.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { openAs } from '../../crdt/records.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import { AcknowledgedChecker } from './checkers/acknowledged.ts';
 import { documentsDifference } from './checkers/equal-documents.ts';
 import { SimCrypto } from './sim-crypto.ts';

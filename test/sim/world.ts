@@ -12,7 +12,7 @@
  * A node is any object that `factory` returns. It is recreated at each restart and finds its disk as the crash left it.
  */
 import { hex, type NodeId } from '../../crdt/ids.ts';
-import type { Clock, Crypto, Log, Network, Random, Storage } from '../../daemon/ports.ts';
+import type { Clock, Crypto, Log, Network, Random, Storage } from '../../daemon/base/ports.ts';
 import { Scheduler } from './scheduler.ts';
 import { SimClock } from './sim-clock.ts';
 import { SimCrypto } from './sim-crypto.ts';

@@ -5,7 +5,7 @@
  * change. The switch owns the gateway address, so a disconnected host also loses its gateway.
  */
 import { LanSwitch, port } from '../../bootstrap/local-cluster/lan-switch.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 
 /** Byte counters of a host's switch port, from the host's point of view. */
 export interface Traffic {

@@ -23,7 +23,7 @@ import { setPriority, tmpdir } from 'node:os';
 import path from 'node:path';
 import { hex, type ClusterId, type HostId, type NodeId } from '../../crdt/ids.ts';
 import { buildProgram } from '../../bootstrap/build.ts';
-import { keyPairFromSeed } from '../../daemon/crypto.ts';
+import { keyPairFromSeed } from '../../daemon/base/crypto.ts';
 import { certifyLeaseKey } from '../../daemon/lease/wire/certificate.ts';
 import type {
   FromGuard,

@@ -7,7 +7,7 @@ import { Device } from '../../plugins/network/host/device.ts';
 import { pathMtu } from '../../plugins/network/host/probe.ts';
 import { networksOf } from '../../plugins/network/host/scripts.ts';
 import { Timers } from '../../plugins/timers.ts';
-import { systemClock } from '../../daemon/clock.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
 
 const [action, self] = [process.argv[2], Number(process.argv[3])];
 const context = {

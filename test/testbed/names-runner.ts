@@ -12,7 +12,7 @@ import type {
   RunningPlugin,
 } from '../../plugins/api.ts';
 import { Timers } from '../../plugins/timers.ts';
-import { systemClock } from '../../daemon/clock.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
 
 export interface NamesCall {
   readonly action: 'reconcile' | 'purge';

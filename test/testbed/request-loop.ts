@@ -1,6 +1,6 @@
 /** A client inside a testbed host that sends requests continuously and records the outcome of each. */
 import { resolve } from 'node:path';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError } from '../../daemon/base/errors.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 
 /**

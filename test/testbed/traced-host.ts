@@ -5,7 +5,7 @@ import { request, type RequestOptions } from 'node:https';
 import { join } from 'node:path';
 import type { HostProcess } from '../../bootstrap/local-cluster/local-host.ts';
 import { clientOver, makeClient, type Client, type Params } from '../../daemon/cli/client.ts';
-import { asClusterError } from '../../daemon/errors.ts';
+import { asClusterError } from '../../daemon/base/errors.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from './cluster.ts';
 

@@ -8,9 +8,9 @@ import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { unhex } from '../../crdt/ids.ts';
 import type { ClusterId, NodeId } from '../../crdt/ids.ts';
-import { defaultConfig } from '../../daemon/config.ts';
-import { silentLog } from '../../daemon/logger.ts';
-import { systemRandom } from '../../daemon/random.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
+import { silentLog } from '../../daemon/base/logger.ts';
+import { systemRandom } from '../../daemon/base/random.ts';
 import { PeerNetwork } from '../../daemon/net/peer-network.ts';
 
 export interface Attack {

@@ -19,7 +19,7 @@ import {
 import path from 'node:path';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { root } from '../../bootstrap/setup.mjs';
-import { version } from '../../daemon/version.ts';
+import { version } from '../../daemon/base/version.ts';
 
 const buildsDir = path.join(root, 'dist/testbed');
 /** Unused builds are kept for longer than any test file runs. */

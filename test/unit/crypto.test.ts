@@ -1,8 +1,8 @@
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../daemon/clock.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
-import { systemRandom } from '../../daemon/random.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { systemRandom } from '../../daemon/base/random.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { launch } from '../../plugins/shared/launcher.ts';
+import { launch } from '../../daemon/system/launcher.ts';
 import { eventually } from '../await.ts';
 
 const limits = { timeoutMs: 20_000, charsMax: 1 << 20 };
@@ -54,7 +54,7 @@ test('kills a process and its children on timeout, cancellation or too much outp
 });
 
 test('does not keep an otherwise idle Node process alive', async () => {
-  const file = new URL('../../plugins/shared/launcher.ts', import.meta.url);
+  const file = new URL('../../daemon/system/launcher.ts', import.meta.url);
   const program = `import { launch } from '${file.href}'; console.log(await launch('echo', ['done'], { timeoutMs: 20000, charsMax: 99 }))`;
   const { stdout } = await promisify(execFile)(process.execPath, [
     '--input-type=module',

@@ -3,7 +3,7 @@ import { closeSync, fstatSync, mkdtempSync, openSync, readFileSync, rmSync } fro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { createLog } from '../../daemon/logger.ts';
+import { createLog } from '../../daemon/base/logger.ts';
 
 function capture(): { lines: Record<string, unknown>[]; write(text: string): void } {
   const lines: Record<string, unknown>[] = [];

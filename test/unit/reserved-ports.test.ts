@@ -9,7 +9,7 @@ import {
   isFree,
 } from '../../plugins/names/host/reserved-ports.ts';
 import { Timers } from '../../plugins/timers.ts';
-import { systemClock } from '../../daemon/clock.ts';
+import { systemClock } from '../../daemon/base/clock.ts';
 
 /** Starts a server on a free port of 127.0.0.1 that replies "served" to every client. */
 async function serve(): Promise<{ server: Server; port: number }> {

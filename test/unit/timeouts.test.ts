@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { defaultConfig } from '../../daemon/config.ts';
+import { defaultConfig } from '../../daemon/base/config.ts';
 import { scaledTimeouts } from '../../daemon/member/timeouts.ts';
 
 test('the timeout factor slows down failure detection, handshakes and transfers, but not logins', () => {

@@ -5,8 +5,8 @@ import { expect, test } from 'vitest';
 const url = (path: string) => JSON.stringify(new URL(`../../${path}`, import.meta.url));
 const program = `
   import { getHeapStatistics } from 'node:v8';
-  import { systemClock } from ${url('daemon/clock.ts')};
-  import { trimMemoryRegularly } from ${url('daemon/trim-memory.ts')};
+  import { systemClock } from ${url('daemon/base/clock.ts')};
+  import { trimMemoryRegularly } from ${url('daemon/base/trim-memory.ts')};
   import { Timers } from ${url('plugins/timers.ts')};
   const size = () => getHeapStatistics().total_physical_size;
   // Every page of the heap keeps a few objects, so only compaction can free it.

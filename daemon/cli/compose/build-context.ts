@@ -5,7 +5,7 @@ import path from 'node:path';
 import { Readable } from 'node:stream';
 import tar, { type Header } from 'tar-stream';
 import type { ImageBuild } from '../../../crdt/compose/image-build.ts';
-import { invalid, reasonOf } from '../../errors.ts';
+import { invalid, reasonOf } from '../../base/errors.ts';
 import { dockerfilePath } from './confinement.ts';
 
 type Entry = Partial<Header> & Pick<Header, 'name'>;

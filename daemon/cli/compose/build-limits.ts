@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseDockerSize } from '../../../crdt/compose/docker-size.ts';
-import { ClusterError, invalid, reasonOf } from '../../errors.ts';
+import { ClusterError, invalid, reasonOf } from '../../base/errors.ts';
 import type { Run } from '../spec.ts';
 import type { Terminal } from '../terminal.ts';
 

@@ -8,7 +8,7 @@ import type { Variables } from '../../../crdt/compose/variables.ts';
 import type { DesiredInput, ProjectInput } from '../../compose/file-input.ts';
 import type { Run } from '../spec.ts';
 import { plainName } from '../../../crdt/compose/project-name.ts';
-import { ClusterError, reasonOf } from '../../errors.ts';
+import { ClusterError, reasonOf } from '../../base/errors.ts';
 import { projectDirectory } from './project-directory.ts';
 import { readProject } from '../../compose/read-project.ts';
 import type { ComposeFile } from '../../compose/project-texts.ts';
@@ -19,7 +19,7 @@ import { withoutUndefined } from '../../../crdt/compose/reading.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import { Confinement } from './confinement.ts';
 import { sendBlob } from '../../compose/send-blob.ts';
-import { unlessFailing } from '../../../plugins/shared/system-calls.ts';
+import { unlessFailing } from '../../base/system-calls.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
   const { confine } = run.params;

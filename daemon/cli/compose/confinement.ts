@@ -10,7 +10,7 @@ import {
 import path from 'node:path';
 import { isRemoteContext } from '../../../crdt/compose/build.ts';
 import type { ImageBuild } from '../../../crdt/compose/image-build.ts';
-import { invalid } from '../../errors.ts';
+import { invalid } from '../../base/errors.ts';
 
 /** The values with which options of `docker build` give no access to the host. A group is the path that ends the value. */
 const allowedValues: readonly (readonly [flag: RegExp, value: RegExp])[] = [

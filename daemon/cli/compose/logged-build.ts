@@ -1,7 +1,7 @@
 /** Copies the output of a project's builds into the log of its deployment. */
-import { definedFields } from '../../../plugins/shared/defined.ts';
-import { Masker } from '../../../plugins/shared/masker.ts';
-import { reasonOf } from '../../errors.ts';
+import { definedFields } from '../../base/defined.ts';
+import { Masker } from '../../base/masker.ts';
+import { reasonOf } from '../../base/errors.ts';
 import { BuildLog } from '../../projects/build-log.ts';
 import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';

@@ -17,11 +17,11 @@ import type {
   Packed,
 } from '../../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../../crdt/file/file-text.ts';
-import { reasonOf, invalid } from '../../errors.ts';
+import { reasonOf, invalid } from '../../base/errors.ts';
 import { Salting, type ProjectSalt } from '../../compose/salt.ts';
 import { archiveBytesMax, tarOf, type TarEntry } from '../../compose/tar.ts';
 import type { Confinement } from './confinement.ts';
-import { unlessFailing } from '../../../plugins/shared/system-calls.ts';
+import { unlessFailing } from '../../base/system-calls.ts';
 
 interface ProjectDirectory extends ProjectFiles {
   /**

@@ -14,7 +14,7 @@ import type { Blobs } from '../../../plugins/api.ts';
 import { exportImage } from '../../../plugins/docker/images/image-export.ts';
 import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import type { Run } from '../spec.ts';
-import { ClusterError, reasonOf } from '../../errors.ts';
+import { ClusterError, reasonOf } from '../../base/errors.ts';
 import { sendStream } from '../../compose/send-blob.ts';
 
 /** Returns the hash of the image's manifest. */

@@ -1,5 +1,5 @@
 /** Runs a command on the first usable host of a context. A call is never repeated on another host, since it may have had an effect. */
-import { ClusterError, reasonOf } from '../../errors.ts';
+import { ClusterError, reasonOf } from '../../base/errors.ts';
 import {
   type CallHooks,
   type Client,

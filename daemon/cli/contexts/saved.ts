@@ -1,7 +1,7 @@
 /** The user's contexts: named clusters, with the addresses of their hosts and the logins there. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { ClusterError, reasonOf } from '../../errors.ts';
+import { ClusterError, reasonOf } from '../../base/errors.ts';
 import type { Terminal } from '../terminal.ts';
 import { usageError } from '../args.ts';
 

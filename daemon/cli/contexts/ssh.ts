@@ -8,7 +8,7 @@ import { request } from 'node:http';
 import { connect, performServerHandshake } from 'node:http2';
 import { createConnection } from 'node:net';
 import { Duplex } from 'node:stream';
-import { reasonOf } from '../../errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import { type Transport, unreachableError } from '../client.ts';
 import type { Terminal } from '../terminal.ts';
 

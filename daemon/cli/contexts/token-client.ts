@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { connect } from 'node:tls';
-import { ClusterError, invalid, reasonOf } from '../../errors.ts';
+import { ClusterError, invalid, reasonOf } from '../../base/errors.ts';
 import { fingerprintOf, parseToken } from '../../trust/token-text.ts';
 import { clientOver, makeClient, type Client } from '../client.ts';
 import type { Terminal } from '../terminal.ts';

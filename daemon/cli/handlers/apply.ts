@@ -18,8 +18,8 @@ import { plainText } from '../plain-text.ts';
 import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
-import { ClusterError } from '../../errors.ts';
-import { definedFields } from '../../../plugins/shared/defined.ts';
+import { ClusterError } from '../../base/errors.ts';
+import { definedFields } from '../../base/defined.ts';
 
 export async function run(run: Run): Promise<void> {
   const input = await desiredInput(run, { isNeeded: true });

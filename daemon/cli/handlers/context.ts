@@ -1,6 +1,6 @@
 /** Implements `trellis context …`. */
 import { X509Certificate } from 'node:crypto';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { ContextClient } from '../contexts/context-client.ts';
 import {
   findContext,

@@ -2,7 +2,7 @@
  * Fallback handler for `trellis daemon`. The installed `trellis` command never reaches it, because it starts the daemon
  * as a separate program.
  */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 
 export function run(): Promise<number> {
   const reason =

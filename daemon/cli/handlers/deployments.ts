@@ -1,6 +1,6 @@
 /** Implements `trellis project deployments` with its `--log` and `--confirm`. */
-import { definedFields } from '../../../plugins/shared/defined.ts';
-import { ClusterError } from '../../errors.ts';
+import { definedFields } from '../../base/defined.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { warningMark } from '../../operations/wire.ts';
 import type { DeploymentOutput } from '../../projects/deployment-answers.ts';
 import { askForConfirmation } from '../confirm.ts';

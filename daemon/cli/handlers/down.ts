@@ -3,7 +3,7 @@
  * confirmation. Given a project name, it removes the whole project. Given a Compose file, it removes only that file's
  * services, since the project's other services may come from another directory with the same name.
  */
-import { ClusterError, refuse } from '../../errors.ts';
+import { ClusterError, refuse } from '../../base/errors.ts';
 import { findSources } from '../../operations/projects/find-sources.ts';
 import { askForConfirmation } from '../confirm.ts';
 import { desiredInput } from '../desired-input.ts';
@@ -13,7 +13,7 @@ import { plainText } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import type { CallParams } from '../../operations/call.ts';
-import { notFound } from '../../operations/only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 
 /**

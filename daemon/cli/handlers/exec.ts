@@ -6,7 +6,7 @@
  * afterwards.
  */
 import type { OutputChunk, ExecAnswer } from '../../operations/wire.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { DuplexCall } from '../client.ts';
 import type { Run } from '../spec.ts';
 import { terminalSize } from '../terminal.ts';

@@ -3,7 +3,7 @@
  * `--yes`, and then typing the name or passing `--confirm`. A single mistake must not be able to start a second copy of
  * a database.
  */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { askForConfirmation, dryRun } from '../confirm.ts';
 import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';

@@ -11,10 +11,10 @@ import {
   type FieldReference,
   type KindReference,
 } from '../../../crdt/kinds/reference.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { columns, wrappedList } from '../help.ts';
 import type { Run } from '../spec.ts';
-import { suggest } from '../suggest.ts';
+import { suggest } from '../../base/suggest.ts';
 import type { Style } from '../terminal.ts';
 
 const closestMax = 3;

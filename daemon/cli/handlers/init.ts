@@ -1,6 +1,6 @@
 /** Implements `trellis init`, which creates a new cluster, empty or from a backup. */
 import { resolve } from 'node:path';
-import { asClusterError, ClusterError } from '../../errors.ts';
+import { asClusterError, ClusterError } from '../../base/errors.ts';
 import type { Params } from '../client.ts';
 import { knownPassphrase, newPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { readTextFile, recoveryIn } from '../passphrase.ts';

@@ -3,7 +3,7 @@
  * file is written by the CLI, not by the daemon.
  */
 import { writeFileSync } from 'node:fs';
-import { ClusterError, reasonOf } from '../../errors.ts';
+import { ClusterError, reasonOf } from '../../base/errors.ts';
 import type { MapFile } from '../../map/response.ts';
 import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';

@@ -9,7 +9,7 @@ import {
   readSecretInput,
 } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid } from '../../base/errors.ts';
 import { operatorEntered, passphraseChanged, adminRecovered } from '../views/operators.ts';
 import { callOperation, show } from '../show.ts';
 

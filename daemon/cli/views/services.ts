@@ -14,7 +14,7 @@ import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
 import { isServiceHealthy } from '../../health/services/health-classes.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import type { ClusterError, ErrorCode } from '../../errors.ts';
+import type { ClusterError, ErrorCode } from '../../base/errors.ts';
 import type { MoveAnswer } from '../../operations/leases/lease-answers.ts';
 import type { Params } from '../client.ts';
 

@@ -11,8 +11,8 @@
  */
 import { spawn } from 'node:child_process';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { reasonOf } from '../../errors.ts';
-import type { Log } from '../../ports.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Log } from '../../base/ports.ts';
 import { overwriteSync } from '../../store/durable.ts';
 import type { CgroupTree } from './gates.ts';
 

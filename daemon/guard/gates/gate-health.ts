@@ -6,8 +6,8 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { GuardDesired } from '../../lease/guard-api.ts';
-import type { Log } from '../../ports.ts';
-import { reasonOf } from '../../errors.ts';
+import type { Log } from '../../base/ports.ts';
+import { reasonOf } from '../../base/errors.ts';
 import { testGate, type GateTest } from './gate-test.ts';
 import type { Gates } from './gates.ts';
 

@@ -19,7 +19,7 @@ import {
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { GateResult } from '../../lease/core-api.ts';
-import type { Log } from '../../ports.ts';
+import type { Log } from '../../base/ports.ts';
 import { isNotFound } from '../../store/durable.ts';
 import { CgroupV1 } from './cgroup-v1.ts';
 import { CgroupV2 } from './cgroup-v2.ts';

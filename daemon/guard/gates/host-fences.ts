@@ -4,10 +4,10 @@
  */
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
-import { reasonOf } from '../../errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseName } from '../../lease/model.ts';
-import type { Log } from '../../ports.ts';
+import type { Log } from '../../base/ports.ts';
 import type { GuardDesired, LeaseDesired } from '../../lease/guard-api.ts';
 import { profiles } from '../../lease/profiles.ts';
 import type { Watchdog } from './watchdog.ts';

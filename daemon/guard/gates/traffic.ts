@@ -10,8 +10,8 @@
  * element has expired.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
-import { reasonOf } from '../../errors.ts';
-import type { Log } from '../../ports.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Log } from '../../base/ports.ts';
 
 /** The chain priority. It runs before priority 0, where container engines and iptables put their rules. */
 const priority = -20;

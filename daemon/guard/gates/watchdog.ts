@@ -19,11 +19,11 @@ import {
   writeSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
-import { reasonOf } from '../../errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import type { GuardTimer, LeaseDesired } from '../../lease/guard-api.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { profiles, type Profile } from '../../lease/profiles.ts';
-import type { Log } from '../../ports.ts';
+import type { Log } from '../../base/ports.ts';
 
 /** How often the watchdog is fed. Kernel drivers have timeouts between 10 s and a minute. */
 const petMs = 1_000;

@@ -4,8 +4,8 @@
  * valid lease, so all exclusive workloads on this host are frozen and killed.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { reasonOf } from '../../errors.ts';
-import type { Log } from '../../ports.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Log } from '../../base/ports.ts';
 import type { GuardDesired } from '../../lease/guard-api.ts';
 import { profiles } from '../../lease/profiles.ts';
 import { jumpMs, type Clocks } from '../clocks.ts';

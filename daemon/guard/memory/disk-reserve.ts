@@ -4,8 +4,8 @@
  */
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { reasonOf } from '../../errors.ts';
-import type { Log } from '../../ports.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Log } from '../../base/ports.ts';
 import { privateFileMode } from '../../store/durable.ts';
 
 const reserveBytes = 256 * 1_024;

@@ -15,8 +15,8 @@ import { compactRecords, decodeLog, encodeBatch } from '../../lease/wire/durable
 import { Malformed, linkMark, unlessMalformed } from '../../lease/wire/fields.ts';
 import type { GuardDesired } from '../../lease/guard-api.ts';
 import { compareRefs } from '../../lease/chain/voter-config.ts';
-import { ClusterError, reasonOf } from '../../errors.ts';
-import type { Log } from '../../ports.ts';
+import { ClusterError, reasonOf } from '../../base/errors.ts';
+import type { Log } from '../../base/ports.ts';
 import {
   privateDirMode,
   privateFileMode,

@@ -8,7 +8,7 @@
  * TCP_USER_TIMEOUT).
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { systemCrypto } from '../../crypto.ts';
+import { systemCrypto } from '../../base/crypto.ts';
 import { readLeaseCertificate, type LeaseCertificate } from '../../lease/wire/certificate.ts';
 import {
   FrameDecoder,

@@ -5,9 +5,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hex, unhex, type HostId } from '../../../crdt/ids.ts';
-import { keyPairFromSeed, systemCrypto } from '../../crypto.ts';
-import { reasonOf } from '../../errors.ts';
-import type { Log } from '../../ports.ts';
+import { keyPairFromSeed, systemCrypto } from '../../base/crypto.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Log } from '../../base/ports.ts';
 import { isNotFound } from '../../store/durable.ts';
 import { readLeaseCertificate, type LeaseCertificate } from '../../lease/wire/certificate.ts';
 import type { GuardDesired } from '../../lease/guard-api.ts';

@@ -5,7 +5,7 @@ import { privateKeyFromRaw } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { MessageStream, StreamMessageEvent, Logger } from '@libp2p/interface';
 import { hex } from '../../../crdt/ids.ts';
-import { keyPairFromSeed } from '../../crypto.ts';
+import { keyPairFromSeed } from '../../base/crypto.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 import { AbstractMessageStream, type SendResult } from '@libp2p/utils';
 

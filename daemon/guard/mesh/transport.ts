@@ -8,15 +8,15 @@
  */
 import { once } from 'node:events';
 import { createServer, connect, type Server, type Socket, type AddressInfo } from 'node:net';
-import { addressGroup } from '../../address-group.ts';
+import { addressGroup } from '../../base/address-group.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseCertificate } from '../../lease/wire/certificate.ts';
 import { wireVersions } from '../../lease/wire/codec.ts';
 import type { GuardPeer } from '../../lease/guard-api.ts';
 import type { Message } from '../../lease/wire/messages.ts';
-import type { Log, Random } from '../../ports.ts';
-import { reasonOf } from '../../errors.ts';
-import { idleScale } from '../../idle-scale.ts';
+import type { Log, Random } from '../../base/ports.ts';
+import { reasonOf } from '../../base/errors.ts';
+import { idleScale } from '../../base/idle-scale.ts';
 import { Link, type LinkEvents } from './link.ts';
 import type { OpenChannel } from './secure-channel.ts';
 

@@ -3,7 +3,7 @@
  * other, and actions that get around approval by a second operator.
  */
 import type { Roster } from '../../replication/access/roster.ts';
-import type { Problem } from '../problem.ts';
+import type { Problem } from '../../base/problem.ts';
 import type { EventEntry } from '../../node-api.ts';
 
 /** The kind of event, and of the alert that it raises, for an action that gets around a second operator's approval. */

@@ -5,7 +5,7 @@ import { onHost, resolvedAlertIds } from './find-alerts.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../../operations/operation.ts';
-import { isoOf } from '../../operations/format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { selfHost } from '../../operations/find-host.ts';
 import { watchedServices, type ServiceProblem } from './service-problems.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
@@ -17,7 +17,7 @@ import {
   type AlertReport,
   serviceAlert,
 } from './alert.ts';
-import type { ObjectRef } from '../problem.ts';
+import type { ObjectRef } from '../../base/problem.ts';
 import type { Job } from '../../exclusive/periodic-tasks.ts';
 
 /**

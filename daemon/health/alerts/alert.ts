@@ -1,7 +1,7 @@
 /** An alert is a problem that has lasted long enough to need an operator. This file defines how alerts are published. */
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { objectRefs, problemId, type ObjectRef, type Problem } from '../problem.ts';
+import { objectRefs, problemId, type ObjectRef, type Problem } from '../../base/problem.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { z } from 'zod';
 import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';

@@ -1,6 +1,6 @@
 /** Reports the damaged state files that were renamed, until they are deleted. */
 import { existsSync } from 'node:fs';
-import type { Symptom } from '../problem.ts';
+import type { Symptom } from '../../base/problem.ts';
 
 export class DamagedFiles {
   readonly #consequences = new Map<string, string>();

@@ -8,7 +8,7 @@ import type { ItemFailure } from '../../../plugins/api.ts';
 import type { DataDisk } from '../../load/data-disks.ts';
 import { logLocation } from './log-location.ts';
 import { retryMsMax } from '../../reconcile/plugin-host.ts';
-import type { Symptom } from '../problem.ts';
+import type { Symptom } from '../../base/problem.ts';
 import { listed } from '../../../crdt/listed.ts';
 
 export interface PluginStatus {

@@ -7,7 +7,7 @@ import { guardedServices, worldOf } from '../../operations/leases/lease-view.ts'
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
 import { formatCauses, nextStep, serviceStates } from '../services/service-states.ts';
 import { isPausedOnPurpose, type ServiceStatus } from '../services/service-status.ts';
-import type { Problem } from '../problem.ts';
+import type { Problem } from '../../base/problem.ts';
 import { progressOf, type Progress } from './service-progress.ts';
 
 export interface ServiceProblem extends Pick<Problem, 'text' | 'todo'> {

@@ -7,7 +7,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { instancesOf } from '../../operations/hosts/host-rows.ts';
 import type { ServiceProblem } from './service-problems.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
-import type { Symptom, Problem } from '../problem.ts';
+import type { Symptom, Problem } from '../../base/problem.ts';
 import { isGone } from './alert.ts';
 import { checkedProblems } from '../checks.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';

@@ -3,7 +3,7 @@
  * host's active alerts so that any host can list them all.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { type Problem, type Symptom, keyOf, type ObjectRef } from '../problem.ts';
+import { type Problem, type Symptom, keyOf, type ObjectRef } from '../../base/problem.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import {
   alertOf,
@@ -20,7 +20,7 @@ import { knownRuns, failuresIn, type KnownRuns } from '../../jobs/runs.ts';
 import { alertSnapshot, type AlertSnapshot } from './snapshot.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { watchedServices } from './service-problems.ts';
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '../../base/ports.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { worldOf, holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
 import { ServiceAlerts } from './service-alerts.ts';

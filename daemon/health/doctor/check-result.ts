@@ -1,6 +1,6 @@
 /** The result of one `doctor` check, without the check's name. */
 import type { CheckRow } from './doctor-answers.ts';
-import type { Problem } from '../problem.ts';
+import type { Problem } from '../../base/problem.ts';
 
 export type CheckResult = Pick<CheckRow, 'result' | 'detail' | 'todo'>;
 

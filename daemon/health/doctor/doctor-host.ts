@@ -7,7 +7,7 @@ import { isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { isPrivateAddress } from '../../../crdt/addresses/public-address.ts';
 import { localAddresses } from '../../net/local-addresses.ts';
-import { selinuxDir } from '../../../plugins/shared/selinux.ts';
+import { selinuxDir } from '../../system/selinux.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 

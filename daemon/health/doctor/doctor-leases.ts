@@ -4,7 +4,7 @@
  * if the environment has such services, and a warning otherwise.
  */
 import type { NodeId } from '../../../crdt/ids.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { GuardReply, GuardTimer } from '../../lease/guard-api.ts';
 import { startGuardAdvice } from '../alerts/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';

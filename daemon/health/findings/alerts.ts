@@ -4,7 +4,7 @@ import type { EventRow } from '../../operations/overview/overview-answers.ts';
 import { daemonDownAlertKind } from '../../operations/hosts/unreachable-since.ts';
 import type { Situation } from '../situation.ts';
 import { alertRefs, instanceName, ranks, type Draft } from './draft.ts';
-import { keyOf, objectRefs, type ObjectRef } from '../problem.ts';
+import { keyOf, objectRefs, type ObjectRef } from '../../base/problem.ts';
 import { pluginChecks } from '../checks.ts';
 
 /** The alerts that are more urgent than a warning. */

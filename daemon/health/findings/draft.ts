@@ -5,7 +5,7 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
-import type { ObjectRef, Problem } from '../problem.ts';
+import type { ObjectRef, Problem } from '../../base/problem.ts';
 import type { Situation } from '../situation.ts';
 
 /** The sort order of findings, most urgent first. */

@@ -8,7 +8,7 @@
  * time passes.
  */
 import { hash32 } from '../../../crdt/hash32.ts';
-import type { ClusterError } from '../../errors.ts';
+import type { ClusterError } from '../../base/errors.ts';
 import { inProgressKind } from './kinds.ts';
 import { moveFindings } from './moves.ts';
 import type { Acknowledgement } from '../alerts/alert-rows.ts';
@@ -37,14 +37,14 @@ import {
   awaitedDataFindings,
 } from './services.ts';
 import { type Finding, sentenceOf } from './finding.ts';
-import { keyOf, objectRefs } from '../problem.ts';
+import { keyOf, objectRefs } from '../../base/problem.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { withEnv } from '../../cli/env-hints.ts';
 import { commands } from '../../cli/table.ts';
 import { isBefore } from '../../../crdt/environments.ts';
 import { formatCauses } from '../services/service-states.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
-import { isoOf } from '../../operations/format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 
 /** The maximum number of objects listed in one finding. */
 const objectsMax = 200;

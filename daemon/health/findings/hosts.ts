@@ -15,7 +15,7 @@ import {
   type Draft,
 } from './draft.ts';
 import { leaseAlertKind } from './services.ts';
-import { objectRefs, problemId } from '../problem.ts';
+import { objectRefs, problemId } from '../../base/problem.ts';
 import { withMore } from '../../../crdt/listed.ts';
 
 /** Each project on an unreachable host can need a step of its own. */

@@ -11,7 +11,7 @@ import {
   type WaitingMove,
 } from '../../operations/hosts/remaining-instances.ts';
 import type { Situation } from '../situation.ts';
-import { objectRefs } from '../problem.ts';
+import { objectRefs } from '../../base/problem.ts';
 
 export function moveFindings({ moves, drained, overbooked }: Situation): readonly Draft[] {
   const hosts = new Set(drained.map(({ host }) => host.name));

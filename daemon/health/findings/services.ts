@@ -4,7 +4,7 @@ import { serviceAlertKind } from '../alerts/alert.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
 import { alertRefs, line, ranks, statement, type Draft } from './draft.ts';
-import { objectRefs } from '../problem.ts';
+import { objectRefs } from '../../base/problem.ts';
 import { hostSpecificPaths } from '../../../crdt/compose/pinning.ts';
 import { holderOf } from '../../operations/leases/lease-view.ts';
 import { formatReplicaAge, type LostPrimary } from '../../operations/data/storage-copies.ts';

@@ -3,7 +3,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
-import { formatBytes } from '../../../plugins/shared/sizes.ts';
+import { formatBytes } from '../../base/sizes.ts';
 import { hostName } from '../../operations/leases/lease-view.ts';
 import { candidatesFor } from '../../plan/leases/candidates.ts';
 import {

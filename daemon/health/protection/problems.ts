@@ -2,7 +2,7 @@
 import type { EnvView } from '../../../crdt/model.ts';
 import { slowDeadlineMs, startDeadlineMs } from '../alerts/service-progress.ts';
 import { good, resultOf, type CheckResult } from '../doctor/check-result.ts';
-import { objectRefs, type Problem } from '../problem.ts';
+import { objectRefs, type Problem } from '../../base/problem.ts';
 import {
   formatProtectionTotals,
   noFailoverCode,

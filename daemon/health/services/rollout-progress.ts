@@ -8,7 +8,7 @@ import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import { type HostView, isOnline } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
-import { systemCrypto } from '../../crypto.ts';
+import { systemCrypto } from '../../base/crypto.ts';
 import { storageFactsOf } from '../../exclusive/storage-facts.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -26,7 +26,7 @@ import {
   describeVersionChanges,
   isOtherImage,
 } from '../../plan/explain/version-diff.ts';
-import { isoOf } from '../../operations/format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import type { ChangeAnswer, ChangedSlot } from '../../operations/services/rollout-answers.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';

@@ -1,5 +1,5 @@
 /** The interface between the code that changes the set of voters and the lease state machine that runs it. */
-import type { Random } from '../../ports.ts';
+import type { Random } from '../../base/ports.ts';
 import type { NamedCopySet } from '../copy-set.ts';
 import type { CoreEffect, CoreStart } from '../core-api.ts';
 import type { ChosenConfig, Epoch, Instant, LeaseFloor } from '../model.ts';

@@ -16,7 +16,7 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { hex, type HostId } from '../../../crdt/ids.ts';
-import type { Random } from '../../ports.ts';
+import type { Random } from '../../base/ports.ts';
 import type {
   ChainAccept,
   ChainAccepted,

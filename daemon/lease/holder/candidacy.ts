@@ -6,7 +6,7 @@
  * preferred host usually meets no competition. Without a notification, a host tries shortly after the reported expiry
  * time, which also covers lost messages. Competing attempts and unresponsive voters cause exponential backoff.
  */
-import type { Random } from '../../ports.ts';
+import type { Random } from '../../base/ports.ts';
 import type { Epoch } from '../model.ts';
 import type { Outcome } from './outcome.ts';
 

@@ -4,7 +4,7 @@
  * daemon.
  */
 import { hex, unhex, type ClusterId, type HostId, type NodeId } from '../../../crdt/ids.ts';
-import type { Crypto, KeyPair } from '../../ports.ts';
+import type { Crypto, KeyPair } from '../../base/ports.ts';
 
 /** A guard's certificate, as stored in `certificate.json` and sent in the first frame of a connection. */
 export interface LeaseCertificate {

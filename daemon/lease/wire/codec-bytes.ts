@@ -4,7 +4,7 @@
  * error.
  */
 import { hex } from '../../../crdt/ids.ts';
-import { invariant } from '../../errors.ts';
+import { invariant } from '../../base/errors.ts';
 import { Malformed } from './fields.ts';
 import { leaseLimits } from '../model.ts';
 

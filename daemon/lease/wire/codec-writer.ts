@@ -3,7 +3,7 @@
  * message that uses them, and then referenced by index. See `codec.ts`.
  */
 import { unhex, type HostId } from '../../../crdt/ids.ts';
-import { invariant } from '../../errors.ts';
+import { invariant } from '../../base/errors.ts';
 import type { CopySet } from '../copy-set.ts';
 import { ByteWriter } from './codec-bytes.ts';
 import {

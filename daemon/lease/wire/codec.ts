@@ -15,7 +15,7 @@
  *
  * Every field from a peer is validated before use, and all state kept for a peer is bounded.
  */
-import { invariant } from '../../errors.ts';
+import { invariant } from '../../base/errors.ts';
 import { ByteReader } from './codec-bytes.ts';
 import { MessageReader } from './codec-reader.ts';
 import { codecLimits } from './codec-constants.ts';

@@ -23,9 +23,9 @@ import {
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hex } from '../../../crdt/ids.ts';
-import { systemCrypto } from '../../crypto.ts';
-import { reasonOf } from '../../errors.ts';
-import type { Clock, Log } from '../../ports.ts';
+import { systemCrypto } from '../../base/crypto.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Clock, Log } from '../../base/ports.ts';
 import type { AuditEntry, AuditHead, AuditLine } from './audit-line.ts';
 import { isUnauthenticated, UnauthenticatedLog } from './unauthenticated-log.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';

@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../../../crdt/ids.ts';
 import { findHost, runOn } from '../find-host.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation } from '../operation.ts';
 import { auditedParams } from './audited-params.ts';
 import type { AuditRow, StrangerRow } from '../cluster/cluster-answers.ts';

@@ -7,8 +7,8 @@
  */
 import { appendFileSync, existsSync, readFileSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { reasonOf } from '../../errors.ts';
-import type { Clock, Log, Timer } from '../../ports.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Clock, Log, Timer } from '../../base/ports.ts';
 import type { AuditEntry } from './audit-line.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { hostname } from 'node:os';
 import { isAbsolute } from 'node:path';
 import { nameSchema } from '../../../crdt/records.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid } from '../../base/errors.ts';
 import { dnsLabelOf } from '../../trust/identity.ts';
 import { roleChoices } from '../hosts/role-conflicts.ts';
 import { handle } from '../handle.ts';

@@ -1,7 +1,7 @@
 /** Operations for wall displays. Each display gets a web UI URL that shows the cluster read-only and without a login. */
 import type { Displays } from '../../trust/displays.ts';
 import { handle } from '../handle.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { refuseRemoved, sessionOf, type Operation } from '../operation.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';

@@ -6,7 +6,7 @@ import { listedIn, objectsOf } from '../../../crdt/kinds/kinds.ts';
 import { levelOf, levelPointer, provenInvitesLevel } from '../../../crdt/levels.ts';
 import { privilegesOfRoles } from '../../../crdt/privileges/objects.ts';
 import type { InviteRecord } from '../../../crdt/records.ts';
-import { ClusterError, invalid, refuse } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { createRevocation } from '../../trust/revocations.ts';
@@ -18,7 +18,7 @@ import {
 } from '../../trust/invites.ts';
 import type { RosterAccess, RosterMember } from '../../trust/roster-access.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation } from '../operation.ts';
 import { until } from '../until.ts';
 import { firstRoleName } from '../hosts/first-role.ts';
@@ -30,7 +30,7 @@ import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { reportedAttempts, progressTopic, type HostAttempt } from '../../trust/join-progress.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import type { InviteDefaults } from '../operation-hooks.ts';
-import { onlyMatch } from '../only-match.ts';
+import { onlyMatch } from '../../base/only-match.ts';
 import { heldKey, heldLevel } from '../../../crdt/held-hosts.ts';
 import {
   assertCanActIn,

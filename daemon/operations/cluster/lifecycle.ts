@@ -3,7 +3,7 @@
  * daemon's membership. `daemon/daemon.ts` implements it by starting and stopping the node in this process.
  */
 import type { NodeId, SessionId } from '../../../crdt/ids.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { DocName, NodeApi, EditSession } from '../../node-api.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
 import type { SessionKeyring, Logins } from '../../trust/login.ts';

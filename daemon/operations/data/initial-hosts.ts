@@ -9,7 +9,7 @@ import { firstLevel, levelOfPuts } from '../../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { findHost, aliveHosts } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';

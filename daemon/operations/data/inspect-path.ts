@@ -1,7 +1,7 @@
 /** Asks hosts whether they have files at a path. */
 import type { HostView } from '../../../crdt/model.ts';
 import type { PathContents } from '../../../plugins/storage-api.ts';
-import { asClusterError } from '../../errors.ts';
+import { asClusterError } from '../../base/errors.ts';
 import { runOn } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
 import { callOf } from '../call.ts';

@@ -3,7 +3,7 @@ import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { ClusterError, refuse } from '../../base/errors.ts';
 import { storageFactOf, storageLease } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';

@@ -8,7 +8,7 @@ import type { ApplyNotes, ReplicationNote } from '../desired/apply-answers.ts';
 import { methodIn, reportsOn, snapshotProblems } from './replicas.ts';
 import { freeAt, inventoryTopic, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
-import { formatBytes } from '../../../plugins/shared/sizes.ts';
+import { formatBytes } from '../../base/sizes.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 
 export function replicationNotes(

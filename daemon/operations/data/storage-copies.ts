@@ -10,7 +10,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { copySetOf } from '../../exclusive/copy-sets.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { envMembers } from '../../exclusive/members.ts';
 
 export interface HostReplica {

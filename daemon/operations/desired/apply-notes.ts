@@ -11,7 +11,7 @@ import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { sectionInFile, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf } from '../../../crdt/document/leaves.ts';
 import type { ApplyAnswer } from './desired-answers.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 
 export interface Applied {
   readonly before: EnvView;

@@ -4,7 +4,7 @@ import { composeFieldPath, isDerivedField } from '../../compose/field-names.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { segmentsOf } from '../../../crdt/document/leaves.ts';
 import { andMore } from '../../../crdt/listed.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { inFileSyntax } from '../history/format-change.ts';
 import { pathOf } from './apply-notes.ts';
 

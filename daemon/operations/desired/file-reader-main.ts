@@ -1,7 +1,7 @@
 /** Entry point of the worker thread that parses one large desired state file. See `file-reader.ts`. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
-import { defaultConfig } from '../../config.ts';
+import { defaultConfig } from '../../base/config.ts';
 import { checkEditSize } from '../../replication/write-errors.ts';
 import { readHere, type Reading, type ReadResult } from './file-reading.ts';
 

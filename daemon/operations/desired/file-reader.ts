@@ -4,9 +4,9 @@
  */
 import { dirname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { ClusterError, reasonOf } from '../../errors.ts';
+import { ClusterError, reasonOf } from '../../base/errors.ts';
 import { readHere, type Reading, type ReadResult } from './file-reading.ts';
-import { oneAtATime } from '../../../plugins/shared/one-at-a-time.ts';
+import { oneAtATime } from '../../base/one-at-a-time.ts';
 
 /** Files up to this many characters are parsed on the main thread, which takes about 20 ms. */
 const smallMax = 64 << 10;

@@ -9,9 +9,9 @@ import {
 } from '../../../crdt/file/desired-file.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import type { ClusterError } from '../../errors.ts';
+import type { ClusterError } from '../../base/errors.ts';
 import { namesIn } from '../../plan/files/liquid.ts';
-import { isTimeZone } from '../../time-zones.ts';
+import { isTimeZone } from '../../base/time-zones.ts';
 
 export interface OwnPorts {
   readonly name: string;

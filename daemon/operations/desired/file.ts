@@ -7,7 +7,7 @@ import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { z } from 'zod';
 import { containerCommands } from '../../cli/commands/containers.ts';
-import { reasonOf, invalid } from '../../errors.ts';
+import { reasonOf, invalid } from '../../base/errors.ts';
 import { nodeOf, type Operation, type OperationContext, type StreamIo } from '../operation.ts';
 import type { ClientLine } from '../wire.ts';
 import { handle } from '../handle.ts';

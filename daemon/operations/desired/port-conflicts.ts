@@ -24,7 +24,7 @@ import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { leaseNameOfService } from '../../plan/leases/leases.ts';
 import { fileError } from './file-errors.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { OperationContext } from '../operation.ts';
 import { sshPort, type OwnPorts, type SshHosts } from './file-reading.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';

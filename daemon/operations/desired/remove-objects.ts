@@ -5,7 +5,7 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
@@ -14,7 +14,7 @@ import { newFileErrors } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { handle } from '../handle.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 
 type Removed = 'service' | 'file' | 'storage';
 

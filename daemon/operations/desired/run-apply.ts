@@ -63,7 +63,7 @@ import { dataDiskWarnings } from '../data/data-disk-warnings.ts';
 import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
 import type { ApplyValues } from '../operation-hooks.ts';
 import type { Change } from '../services/service-change.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 

@@ -1,6 +1,6 @@
 /** Decides in which environments a host may act: its own, and those before it in the chain. */
 import { clusterDoc, isBefore, storedChain } from '../../../crdt/environments.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
 

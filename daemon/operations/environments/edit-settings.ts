@@ -12,7 +12,7 @@ import {
   proposePresent,
   type EditOptions,
 } from '../planning/planning.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import {
   formatWindows,
@@ -20,7 +20,7 @@ import {
   unknownZoneMessage,
   zonesOf,
 } from '../../../crdt/window-text.ts';
-import { isTimeZone } from '../../time-zones.ts';
+import { isTimeZone } from '../../base/time-zones.ts';
 
 export async function editSettings(
   context: OperationContext,

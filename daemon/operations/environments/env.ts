@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { copySetsLevel, firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid } from '../../base/errors.ts';
 import { majorityOf } from '../../lease/model.ts';
 import type { RemovedHost, NodeApi } from '../../node-api.ts';
 import { takeoverWarnings } from '../data/storage-copies.ts';

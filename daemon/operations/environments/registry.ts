@@ -13,7 +13,7 @@ import {
 import { firstLevel, knownLevel, newEnvironmentPuts } from '../../../crdt/levels.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { environmentCommands as commands } from '../../cli/commands/environments.ts';
-import { ClusterError, invalid, refuse } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { editDocument } from '../edit-document.ts';
 import { handle, type ParamsOf } from '../handle.ts';

@@ -2,7 +2,7 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { invalid } from '../../errors.ts';
+import { invalid } from '../../base/errors.ts';
 import { leaseLimits } from '../../lease/model.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { findHost } from '../find-host.ts';

@@ -7,16 +7,16 @@ import type { ConflictEntry, NodeApi } from '../../node-api.ts';
 import type { ConflictRow } from './history-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { openChoices, otherEnd, type OpenChoice } from './conflict-ranges.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { handle } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { isSecret, shownValue } from './history-changes.ts';
-import { onlyMatch } from '../only-match.ts';
+import { onlyMatch } from '../../base/only-match.ts';
 import { assertLatest } from '../environments/access.ts';
 import { clusterDoc } from '../../../crdt/environments.ts';
-import { invalid } from '../../errors.ts';
+import { invalid } from '../../base/errors.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 
 export const conflictsOperations: readonly Operation[] = [

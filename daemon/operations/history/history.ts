@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectKinds, sectionInFile } from '../../../crdt/kinds/kinds.ts';
-import { ClusterError, invalid, refuse } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow, KeptField, UndoAnswer } from './history-answers.ts';
 import { envDoc, nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';

@@ -4,9 +4,9 @@
  */
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow } from './history-answers.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { parsePartMessage } from '../../../crdt/older-reasons.ts';
-import { onlyMatch } from '../only-match.ts';
+import { onlyMatch } from '../../base/only-match.ts';
 
 const choicesMax = 5;
 

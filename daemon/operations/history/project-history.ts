@@ -11,7 +11,7 @@ import type { Problem } from '../../../crdt/document/problem.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import { envDoc } from '../operation.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 import { servicesOfProject } from '../services/named-service.ts';
 import { createYielder } from '../yielding.ts';
 import { allPartsOf, findEdit } from './past-edits.ts';

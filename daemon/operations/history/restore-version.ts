@@ -8,7 +8,7 @@ import { objectsOf, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { asClusterError, messageParts, refuse } from '../../errors.ts';
+import { asClusterError, messageParts, refuse } from '../../base/errors.ts';
 import { ensureBlob } from '../../member/blob-replicas.ts';
 import { versionPuts } from '../desired/file-edits.ts';
 import { withImagePorts } from '../images/image-config.ts';

@@ -6,14 +6,14 @@ import type { ChangeBy, NodeApi } from '../../node-api.ts';
 import type { RosterSession } from '../../trust/roster-access.ts';
 import type { ChangeRow } from './history-answers.ts';
 import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { revertible } from './revertible.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
-import { refuse } from '../../errors.ts';
-import { notFound } from '../only-match.ts';
+import { refuse } from '../../base/errors.ts';
+import { notFound } from '../../base/only-match.ts';
 
 const idCharsMin = 4;
 

@@ -5,7 +5,7 @@ import { namesIn } from '../../../crdt/file/project-origin.ts';
 import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import { isFileLeaf, isProblem, objectInFile } from '../../../crdt/kinds/object.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { compare, parse, parseOriginalText } from '../desired/compare-file.ts';
 import { applyParsed } from '../desired/run-apply.ts';

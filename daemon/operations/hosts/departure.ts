@@ -6,7 +6,7 @@ import { isRented } from '../../../crdt/rented-hosts.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { ClusterError, refuse } from '../../base/errors.ts';
 import { neededBlobs, replicaHostsOf } from '../../member/blob-replicas.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';

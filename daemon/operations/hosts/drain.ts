@@ -2,10 +2,10 @@
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { DrainOptions, HostView } from '../../../crdt/model.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withMovesCanceled } from '../../plan/moves/canceled-moves.ts';
-import { zoneOffset } from '../../time-zones.ts';
+import { zoneOffset } from '../../base/time-zones.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost } from '../find-host.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';

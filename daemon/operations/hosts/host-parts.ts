@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { HostView } from '../../../crdt/model.ts';
-import { asClusterError } from '../../errors.ts';
+import { asClusterError } from '../../base/errors.ts';
 import { handle } from '../handle.ts';
 import { runOn } from '../find-host.ts';
 import type { Operation, OperationContext } from '../operation.ts';

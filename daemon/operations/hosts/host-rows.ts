@@ -15,7 +15,7 @@ import { leaseSubjects, type Holder } from '../../plan/leases/leases.ts';
 import { isJob } from '../../plan/render/render-settings.ts';
 import type { HostRow, HostState } from './host-answers.ts';
 import type { InstanceRow, AwaitedSecrets } from '../services/service-answers.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { activeRollouts, unrecoverableFailure } from '../../health/services/rollout-progress.ts';
 import type { RowCache } from '../row-cache.ts';
 import {
@@ -30,7 +30,7 @@ import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { alertsOfAll, objectsOf } from '../../health/alerts/alert.ts';
-import { definedFields } from '../../../plugins/shared/defined.ts';
+import { definedFields } from '../../base/defined.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return node.fact(hostTopic, host.node)?.value ?? null;

@@ -2,7 +2,7 @@
 import { isAddressList, publicAddressKey } from '../../../crdt/addresses/public-address.ts';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { invalid, refuse } from '../../errors.ts';
+import { invalid, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withoutSecret } from '../audit/audited-params.ts';
 import type { EditAnswer } from '../edit-answers.ts';

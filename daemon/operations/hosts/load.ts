@@ -1,12 +1,12 @@
 /** `trellis host load` and `service load`: fetch the last hour of resource usage from the hosts, or a longer period from the log. */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { LoadHistory } from '../../load/load-history.ts';
 import { stepMs } from '../../load/samples.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
 import { findHost, runOn, selfHost, nearestHost } from '../find-host.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import type {
   HostLoadAnswer,

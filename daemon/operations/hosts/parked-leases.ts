@@ -1,7 +1,7 @@
 /** How parked leases affect a host that goes away. They are not handed over, and they keep the voters from changing. */
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { ClusterError, refuse } from '../../base/errors.ts';
 import { lostMajority, votersOf } from '../environments/quorum.ts';
 import { argumentOf } from '../leases/lease-commands.ts';
 import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../leases/lease-view.ts';

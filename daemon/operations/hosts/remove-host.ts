@@ -35,7 +35,7 @@ import {
   parkedWarning,
 } from './parked-leases.ts';
 import { copySources } from '../data/copy-survey.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 
 type Given = ParamsOf<(typeof hostCommands)['host remove']>;
 

@@ -5,7 +5,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { minHostsMax } from '../../../crdt/kinds/role.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { ClusterError, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { boundWorkOn } from '../services/host-bound-services.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -23,9 +23,9 @@ import { compatibleRoles, roleConflict } from './role-conflicts.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { stoppedPuts, stoppedRoles } from './stopped-roles.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { definedFields } from '../../../plugins/shared/defined.ts';
+import { definedFields } from '../../base/defined.ts';
 
 const createParams = { minHosts: z.int().min(0).max(minHostsMax).optional() };
 

@@ -2,7 +2,7 @@
  * Computes when each host became unreachable. The time is calculated from how long ago the host was last seen, and is
  * cached so that it does not vary slightly from one poll to the next.
  */
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { EventRow, AlertRow } from '../overview/overview-answers.ts';
 import type { HostRow } from './host-answers.ts';

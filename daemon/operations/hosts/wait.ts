@@ -6,11 +6,11 @@ import { instanceOf } from '../../plan/data/volume-data.ts';
 import { hostFactOf, hostState, instanceRows } from './host-rows.ts';
 import { drainedHosts, formatRemaining, todosOf } from './remaining-instances.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { zoneOffset } from '../../time-zones.ts';
+import { zoneOffset } from '../../base/time-zones.ts';
 import { memberOf, type OperationContext } from '../operation.ts';
 import { until } from '../until.ts';
 import { reportStep } from '../progress.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 
 const unknownHost = 'not known';
 

@@ -9,7 +9,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
-import { asClusterError, ClusterError, refuse } from '../../errors.ts';
+import { asClusterError, ClusterError, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import type { UnseenImage } from '../desired/apply-answers.ts';

@@ -11,7 +11,7 @@ import {
   hashOf,
   manifestBytesMax,
 } from '../../../plugins/docker/images/manifest.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { ImageRow } from './image-answers.ts';
 import { usableBlobs } from '../desired/uploads.ts';
 import type { OperationContext } from '../operation.ts';

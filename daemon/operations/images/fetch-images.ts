@@ -8,7 +8,7 @@ import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { asClusterError } from '../../errors.ts';
+import { asClusterError } from '../../base/errors.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesOfFile } from './apply-images.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';

@@ -11,7 +11,7 @@ import { portsInConfig } from '../../../crdt/containers/image-ports.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { equalLeaves, pointerOf, segmentsOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { decodeManifest } from '../../../plugins/docker/images/manifest.ts';
-import { asClusterError, reasonOf } from '../../errors.ts';
+import { asClusterError, reasonOf } from '../../base/errors.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import type { ImagesFound } from '../desired/apply-answers.ts';
 import { envDoc, nodeOf, type OperationContext } from '../operation.ts';

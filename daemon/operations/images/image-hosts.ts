@@ -11,7 +11,7 @@ import {
   architectureIn,
   architecturesOf,
 } from '../../../crdt/containers/platforms.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { regularMembers } from '../../exclusive/members.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';

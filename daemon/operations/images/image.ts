@@ -5,7 +5,7 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import { ensureBlob, replicaHostsOf, neededBlobs } from '../../member/blob-replicas.ts';
-import { asClusterError, ClusterError } from '../../errors.ts';
+import { asClusterError, ClusterError } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesFound } from '../desired/apply-answers.ts';
@@ -20,7 +20,7 @@ import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { reportStep } from '../progress.ts';
 import { callOf } from '../call.ts';
-import { definedFields } from '../../../plugins/shared/defined.ts';
+import { definedFields } from '../../base/defined.ts';
 
 const platformLevel = 4;
 const pulledFromLevel = 9;

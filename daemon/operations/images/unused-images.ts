@@ -4,7 +4,7 @@
  */
 import { pointerOf, type Edit, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { invalid, refuse } from '../../errors.ts';
+import { invalid, refuse } from '../../base/errors.ts';
 import type { EditReceipt, NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import { handle } from '../handle.ts';
@@ -15,7 +15,7 @@ import { editAndPlan } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { createYielder } from '../yielding.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 
 /** How many recent edits are searched for images that services used to run. */
 const searchedEditsMax = 500;

@@ -14,8 +14,8 @@ import { runtimeOf } from './image.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { callOf } from '../call.ts';
-import { refuse } from '../../errors.ts';
-import { notFound } from '../only-match.ts';
+import { refuse } from '../../base/errors.ts';
+import { notFound } from '../../base/only-match.ts';
 import { envMembers } from '../../exclusive/members.ts';
 
 export const volumeOperations: readonly Operation[] = [

@@ -5,9 +5,9 @@ import { hostNames } from '../../host-names.ts';
 import { dueRun, nextRunMs } from '../../jobs/due-run.ts';
 import { isManual, knownRuns, tickOf, type RunRecord } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { zoneOffset } from '../../time-zones.ts';
+import { zoneOffset } from '../../base/time-zones.ts';
 import type { JobHistory, JobRow, RunRow } from './job-answers.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 
 export function jobsOf(node: NodeApi, wallMs: number): readonly JobHistory[] {
   const known = knownRuns(node);

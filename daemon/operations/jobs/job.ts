@@ -1,6 +1,6 @@
 /** The operations behind the `trellis job` commands, which list, start and wait for scheduled jobs. */
 import type { Service } from '../../../crdt/objects.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 import { runNumber } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
@@ -11,7 +11,7 @@ import { until } from '../until.ts';
 import type { JobHistory, RunRow } from './job-answers.ts';
 import { withoutRuns, jobsOf, waitingMessage } from './job-rows.ts';
 import { jobCommands } from '../../cli/commands/jobs.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 
 export const jobOperations: readonly Operation[] = [
   handle(jobCommands['job ls'], (context, given) =>

@@ -4,7 +4,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { storageDriver } from '../../../plugins/storage-api.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
-import { ClusterError, reasonOf, refuse } from '../../errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../base/errors.ts';
 import type { GuardReply } from '../../lease/guard-api.ts';
 import { callOf } from '../call.ts';
 import { formatSpan, newer, replicasOf, type HostReplica } from '../data/storage-copies.ts';

@@ -1,5 +1,5 @@
 /** Waits until the services of a lease are ready on the host that it has moved to. */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { formatCauses, nextStep, serviceStates } from '../../health/services/service-states.ts';
 import { ongoingWork, type ServiceStatus } from '../../health/services/service-status.ts';
 import { listed } from '../../../crdt/listed.ts';

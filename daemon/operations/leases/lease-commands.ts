@@ -2,7 +2,7 @@
  * Helpers shared by the lease operations: finding a lease by name, contacting the guard process (which manages this
  * host's leases), converting its replies to errors, and forwarding a call to the host that holds a lease.
  */
-import { ClusterError, errorTable, type ErrorCode, refuse, invalid } from '../../errors.ts';
+import { ClusterError, errorTable, type ErrorCode, refuse, invalid } from '../../base/errors.ts';
 import { hostNames, withHostNames } from '../../host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
@@ -24,7 +24,7 @@ import { z } from 'zod';
 import { leaseLimits } from '../../lease/model.ts';
 import type { leaseCommands } from '../../cli/commands/leases.ts';
 import type { ParamsOf } from '../handle.ts';
-import { onlyMatch } from '../only-match.ts';
+import { onlyMatch } from '../../base/only-match.ts';
 
 /** How long to wait for the guard process. A restarted guard or daemon reconnects within this time. */
 const guardMsMax = 5_000;

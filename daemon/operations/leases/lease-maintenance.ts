@@ -1,10 +1,10 @@
 /** Operations that park leases (hold them without renewal, so that they survive a complete shutdown), or yield them. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError, invalid, refuse } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import { votersOf } from '../environments/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import type { ParkAnswer, YieldAnswer } from './lease-answers.ts';
 import { isParkedByOperator, yieldWork } from '../../exclusive/leave.ts';
 import { isHostStopping, isSystemdStopping } from '../../guard/host-stopping.ts';

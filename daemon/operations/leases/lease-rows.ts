@@ -8,7 +8,7 @@ import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { withHostNames } from '../../host-names.ts';
 import { profiles } from '../../lease/profiles.ts';
 import type { ProfileName } from '../../lease/model.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 import type {
   CandidateReason,

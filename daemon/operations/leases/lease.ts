@@ -3,7 +3,7 @@
  * Operations that change the holder run on the holder, because only the holder can give up a lease.
  */
 import { pointerOf } from '../../../crdt/document/leaves.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid } from '../../base/errors.ts';
 import {
   handOverOrRelease,
   noStandbyReason,

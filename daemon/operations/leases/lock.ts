@@ -3,7 +3,7 @@
  * holds the lease, so a daemon crash neither ends nor delays the lease.
  */
 import { hex, type ObjectId } from '../../../crdt/ids.ts';
-import { systemCrypto } from '../../crypto.ts';
+import { systemCrypto } from '../../base/crypto.ts';
 import { hostNames } from '../../host-names.ts';
 import { guardApiVersion, type LeaseDesired } from '../../lease/guard-api.ts';
 import { leaseByCommand } from '../../exclusive/hold.ts';

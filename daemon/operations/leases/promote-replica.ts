@@ -3,7 +3,7 @@
  * impossible and waiting cannot help, so the operator is told the age of the newest replica and the storage continues
  * from it.
  */
-import { ClusterError, refuse } from '../../errors.ts';
+import { ClusterError, refuse } from '../../base/errors.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import type { CandidateRow, MoveAnswer } from './lease-answers.ts';
 import { command, leaseWorld, withSteps } from './lease-commands.ts';

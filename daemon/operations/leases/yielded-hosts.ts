@@ -3,7 +3,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { leaseTopic } from '../../exclusive/facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { isHome } from '../environments/access.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import type { HostNote } from '../hosts/host-answers.ts';
 
 /** Returns null unless the host is online and has yielded. */

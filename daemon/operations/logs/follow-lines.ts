@@ -4,7 +4,7 @@
  * reported.
  */
 import type { OutputLine, OutputSpan } from '../../../plugins/container-runtime.ts';
-import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
+import { timestampFromMs } from '../../base/timestamps.ts';
 import { nextPoll, followRuns, type LogRun } from './follow-logs.ts';
 import {
   endsOf,
@@ -17,7 +17,7 @@ import {
 } from './log-lines.ts';
 import type { OperationContext } from '../operation.ts';
 import type { OutputGap } from '../wire.ts';
-import { definedFields } from '../../../plugins/shared/defined.ts';
+import { definedFields } from '../../base/defined.ts';
 
 /** How long to wait for the engine to report an exit after the last line. */
 const endMsMax = 2_000;

@@ -2,7 +2,7 @@
  * Fetches the last lines of an instance's output from whichever host it ran on. They are the first thing that users
  * need after a process exits.
  */
-import { reasonOf } from '../../errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 import { findHost, runOn } from '../find-host.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';

@@ -9,11 +9,11 @@ import type {
   OutputLine,
   OutputSpan,
 } from '../../../plugins/container-runtime.ts';
-import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
+import { timestampFromMs } from '../../base/timestamps.ts';
 import { parseTime } from '../time-param.ts';
 import type { OperationContext, StreamIo } from '../operation.ts';
 import type { OutputChunk, OutputEnd, OutputText } from '../wire.ts';
-import { invalid, refuse } from '../../errors.ts';
+import { invalid, refuse } from '../../base/errors.ts';
 
 export const tailDefault = 10_000;
 

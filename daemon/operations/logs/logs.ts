@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import { asClusterError, ClusterError, reasonOf, invalid, refuse } from '../../errors.ts';
+import { asClusterError, ClusterError, reasonOf, invalid, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
@@ -46,9 +46,9 @@ import { runtimeOf } from '../images/image.ts';
 import { isApprovalOn, reportBypass } from '../planning/approval.ts';
 import { callOf } from '../call.ts';
 import { noInput } from '../wire-lines.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
-import { definedFields } from '../../../plugins/shared/defined.ts';
+import { definedFields } from '../../base/defined.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;

@@ -9,15 +9,15 @@ import type { LoginRow, LogoutAnswer } from './operator-answers.ts';
 import type { UnheardHost } from '../unreachable-host.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
 import { callOf } from '../call.ts';
 import { forbidden } from '../environments/access.ts';
-import { refuse } from '../../errors.ts';
-import { notFound } from '../only-match.ts';
+import { refuse } from '../../base/errors.ts';
+import { notFound } from '../../base/only-match.ts';
 
 export function loginsOperations(lifecycle: Lifecycle, tokens: TokenIssuer): readonly Operation[] {
   return [

@@ -1,6 +1,6 @@
 /** Operations for logging in and out on this host, and for showing the current operator. */
 import { z } from 'zod';
-import { asClusterError, ClusterError, type ErrorCode } from '../../errors.ts';
+import { asClusterError, ClusterError, type ErrorCode } from '../../base/errors.ts';
 import { LoginThrottle } from '../../trust/limits.ts';
 import { generatePassphrase } from '../../trust/operators.ts';
 import { handle } from '../handle.ts';
@@ -13,8 +13,8 @@ import { operatorCommands } from '../../cli/commands/operators.ts';
 import type { EditSession } from '../../node-api.ts';
 import type { LoginAnswer } from './operator-answers.ts';
 import { linkMsMax, LoginLinks } from '../../trust/login-links.ts';
-import { isoOf } from '../format-time.ts';
-import type { Clock } from '../../ports.ts';
+import { isoOf } from '../../base/format-time.ts';
+import type { Clock } from '../../base/ports.ts';
 import { CodeVerifier } from '../../trust/second-factor.ts';
 import { loginWithCode, remindOfTotp, totpOperations } from './totp.ts';
 import { permissionRows } from './permission-list.ts';

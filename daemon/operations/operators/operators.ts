@@ -4,8 +4,8 @@ import { totpRequirement } from '../../trust/second-factor.ts';
 import { z } from 'zod';
 import { hex, type ClusterId, type SessionId } from '../../../crdt/ids.ts';
 import { nameSchema, seal, type OperatorRecord } from '../../../crdt/records.ts';
-import { systemCrypto } from '../../crypto.ts';
-import { refuse, invalid } from '../../errors.ts';
+import { systemCrypto } from '../../base/crypto.ts';
+import { refuse, invalid } from '../../base/errors.ts';
 import { createRevocation, type RevocationSigner } from '../../trust/revocations.ts';
 import { inviteState } from '../../trust/invites.ts';
 import { createLogin } from '../../trust/login.ts';
@@ -15,7 +15,7 @@ import { assertStrongPassphrase } from '../../trust/passphrase.ts';
 import { parseRecovery } from '../../trust/recovery.ts';
 import type { OperatorRow } from './operator-answers.ts';
 import { handle } from '../handle.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import {
   clusterOf,
   signerOf,
@@ -33,7 +33,7 @@ import { reportBypass, approverWarnings } from '../planning/approval.ts';
 import { isHome } from '../environments/access.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { warningMark } from '../wire.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 import { permissionList, permissionRows } from './permission-list.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;

@@ -2,7 +2,7 @@
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import { projectRightsLevel } from '../../../crdt/privileges/project-claims.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperatorPermissions } from '../../trust/operator-codes.ts';
 import type { OperatorRow } from './operator-answers.ts';

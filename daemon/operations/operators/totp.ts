@@ -6,9 +6,9 @@ import { hex } from '../../../crdt/ids.ts';
 import { seal, type OperatorRecord } from '../../../crdt/records.ts';
 import { totpCommands as commands } from '../../cli/commands/totp.ts';
 import type { TotpSetup, TotpStatus } from './operator-answers.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { ClusterError, refuse } from '../../base/errors.ts';
 import type { EditSession, NodeApi } from '../../node-api.ts';
-import { systemRandom } from '../../random.ts';
+import { systemRandom } from '../../base/random.ts';
 import { withSeed } from '../../trust/operators.ts';
 import {
   type CodeVerifier,

@@ -1,5 +1,5 @@
 /** `trellis alert` and `trellis findings`: list the problems of all hosts, singly or by cause, and acknowledge them. */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { findingsIn, fingerprintOf, textHash } from '../../health/findings/findings.ts';
 import { isInformational } from '../../health/findings/kinds.ts';
 import type { Finding } from '../../health/findings/finding.ts';
@@ -11,7 +11,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { situationOf } from '../../health/situation.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { onlyMatch } from '../only-match.ts';
+import { onlyMatch } from '../../base/only-match.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';

@@ -2,13 +2,13 @@
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { EventRow } from './overview-answers.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext, type StreamIo } from '../operation.ts';
 import { ioOf } from '../logs/logs.ts';
 import { timeParam, parseTime } from '../time-param.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { invalid } from '../../errors.ts';
+import { invalid } from '../../base/errors.ts';
 
 const timeParams = { from: timeParam.optional(), until: timeParam.optional() };
 

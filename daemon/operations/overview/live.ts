@@ -1,13 +1,13 @@
 /** `trellis live`: streams the current state of the cluster and then every change, for the web UI and other API clients. */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { LiveTable } from '../../live/live-table.ts';
 import { instancesIn, snapshotOf, type Snapshot } from '../../live/snapshot.ts';
 import type { LiveMessage } from '../../live/topics.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { systemRandom } from '../../random.ts';
+import { systemRandom } from '../../base/random.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 import { findHost } from '../find-host.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { withValuesHidden } from '../history/conflicts.ts';
 import { ioOf } from '../logs/logs.ts';

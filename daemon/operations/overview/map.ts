@@ -1,5 +1,5 @@
 /** `trellis map`: draws hosts, services and storage as one diagram, in JSON, SVG or PDF. */
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid } from '../../base/errors.ts';
 import type { MapAnswer, MapFile } from '../../map/response.ts';
 import {
   boxId,
@@ -20,7 +20,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { InstanceRow, ServiceRow, WorkState } from '../services/service-answers.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { selfHost } from '../find-host.ts';
 import { hostRows, instanceRows } from '../hosts/host-rows.ts';
 import { candidateRows } from '../leases/lease-rows.ts';
@@ -33,7 +33,7 @@ import {
 } from '../leases/lease-view.ts';
 import { displayedServiceRows } from '../../health/services/service-states.ts';
 import { collectFromHooks } from '../../health/checks.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 
 /** The maximum number of hosts, services and storage volumes that are drawn individually. */
 const boxesMax = 4_000;

@@ -8,7 +8,7 @@ import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { MomentAnswer, MomentRow } from './overview-answers.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { selfHost } from '../find-host.ts';
 import { eventRows } from './events.ts';

@@ -7,7 +7,7 @@ import { nodeOf } from '../operation.ts';
 import type { EnvSetting } from '../operation-hooks.ts';
 import { isApprovalOn } from './approval.ts';
 import { editAndPlan, isPlanStale } from './planning.ts';
-import { invalid, refuse } from '../../errors.ts';
+import { invalid, refuse } from '../../base/errors.ts';
 
 export const approvalSetting: EnvSetting = {
   set: (context, options, words) => {

@@ -12,13 +12,13 @@ import {
 import { approvalHash, decidedOf, isSameDecision } from '../../../crdt/decided.ts';
 import { equalLeaves, segmentsOf, type Edit } from '../../../crdt/document/leaves.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { systemCrypto } from '../../crypto.ts';
-import { ClusterError } from '../../errors.ts';
+import { systemCrypto } from '../../base/crypto.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { bypassKind } from '../../health/alerts/access-problems.ts';
 import type { Approvals, ChangeBy, EditReceipt, NodeApi, PastChange } from '../../node-api.ts';
 import type { PendingApproval } from '../edit-answers.ts';
 import { editDocument } from '../edit-document.ts';
-import { isoOf } from '../format-time.ts';
+import { isoOf } from '../../base/format-time.ts';
 import { isVisibleChange, valueChange } from '../history/history-changes.ts';
 import type { Field, Subjects } from '../history/subjects.ts';
 import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';

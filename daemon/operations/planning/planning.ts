@@ -9,9 +9,9 @@ import { listedIn, objectKinds, hasOwnEffect } from '../../../crdt/kinds/kinds.t
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Placement, Plan, PlanInputs, Planned, PlanStep } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { CommittedPlan, DocName, NodeApi } from '../../node-api.ts';
-import { systemCrypto } from '../../crypto.ts';
+import { systemCrypto } from '../../base/crypto.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { createActionPredictor, type ActionPredictor } from '../../plan/explain/planned-actions.ts';
 import { missingRoleWarnings } from '../../plan/explain/unplaced-services.ts';

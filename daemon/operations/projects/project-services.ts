@@ -20,7 +20,7 @@ import type { ProjectRow } from './project-answers.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { changeServices, workPuts } from '../services/service-change.ts';
 import { servicesOfProject } from '../services/named-service.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 import { protectionOf } from '../../health/protection/protection.ts';
 import { toObstacles } from '../../health/protection/verdict.ts';
 

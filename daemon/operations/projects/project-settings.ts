@@ -12,7 +12,7 @@ import { levelOf } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../operation.ts';
 import type { ProjectGround } from './project-answers.ts';

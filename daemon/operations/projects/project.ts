@@ -11,7 +11,7 @@ import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
-import { asClusterError } from '../../errors.ts';
+import { asClusterError } from '../../base/errors.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';

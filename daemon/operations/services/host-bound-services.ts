@@ -6,7 +6,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { VolumeData, tiesToHost } from '../../plan/data/volume-data.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';

@@ -6,10 +6,10 @@ import { clusterName } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { nearest } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError, messageParts, refuse } from '../../errors.ts';
+import { ClusterError, messageParts, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { findSources } from '../projects/find-sources.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 
 const namedMax = 5;
 

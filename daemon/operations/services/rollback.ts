@@ -24,7 +24,7 @@ import { warningMark } from '../wire.ts';
 import { changeServices } from './service-change.ts';
 import { asPlanned, restorePreviousPuts } from '../desired/file-edits.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
-import { refuse } from '../../errors.ts';
+import { refuse } from '../../base/errors.ts';
 
 export const rollbackOperations: readonly Operation[] = [
   handle(serviceCommands['service rollback'], async (context, given) => {

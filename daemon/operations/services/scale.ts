@@ -4,7 +4,7 @@ import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import { writtenFiles } from '../../../crdt/compose/written-files.ts';
 import type { LeafMap, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Range, Service } from '../../../crdt/objects.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { ClusterError, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withFiles } from '../data/inspect-path.ts';
 import { envDoc, nodeOf, type OperationContext } from '../operation.ts';

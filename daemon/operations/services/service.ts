@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { compareText } from '../../../crdt/codec.ts';
 import type { Range, Service } from '../../../crdt/objects.ts';
 import { perHostMax, perRoleMax } from '../../../crdt/kinds/count.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { ServiceDetails } from './service-answers.ts';
 import { handle } from '../handle.ts';
@@ -30,7 +30,7 @@ import { allAwaitedFiles } from '../../health/services/awaited-files.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { apply } from '../desired/run-apply.ts';
 import { asPlanned } from '../desired/file-edits.ts';
-import { notFound } from '../only-match.ts';
+import { notFound } from '../../base/only-match.ts';
 
 /** The environment variables to set. A null value removes the variable. */
 const variablesParam = z

@@ -4,10 +4,10 @@
  */
 import { withMore } from '../../../crdt/listed.ts';
 import { type HostView, isOnline } from '../../../crdt/model.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import { roundedSeconds } from '../format-time.ts';
+import { roundedSeconds } from '../../base/format-time.ts';
 import type { ProgressCode } from '../wire.ts';
 import { countdown, until } from '../until.ts';
 import { dependentsOf, formatWaiting } from './dependents.ts';

@@ -3,7 +3,7 @@ import { firstOf } from '../../../crdt/listed.ts';
 import type { Role } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import { imageOf } from '../rollout/rollout-records.ts';
 
 /** Machines of one model report slightly different amounts of memory. */

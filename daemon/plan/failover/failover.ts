@@ -27,7 +27,7 @@ import {
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, PlanHost } from '../../../crdt/plan.ts';
-import type { Config } from '../../config.ts';
+import type { Config } from '../../base/config.ts';
 import type { FailoverHost, FailoverInput, SeenInstance } from './failover-input.ts';
 import { LostMachines } from './lost-machines.ts';
 import { hash32, pairWeight } from '../../../crdt/hash32.ts';

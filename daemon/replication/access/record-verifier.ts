@@ -5,7 +5,7 @@
 import { hex, type ClusterId, type NodeId, type SessionId } from '../../../crdt/ids.ts';
 import { codeProofBytes, consentBytes, openAs, signedBytes } from '../../../crdt/records.ts';
 import type { AuthorityRecord, InviteRecord, MemberRecord, Opened } from '../../../crdt/records.ts';
-import type { Crypto } from '../../ports.ts';
+import type { Crypto } from '../../base/ports.ts';
 import type { SessionEntry } from './session-entry.ts';
 import { grantOf, isIssuer, isWithinGrant } from './rental-grants.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';

@@ -9,7 +9,7 @@ import {
   type MemberRecord,
 } from '../../../crdt/records.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
-import type { Crypto } from '../../ports.ts';
+import type { Crypto } from '../../base/ports.ts';
 import type { RequiredPermission } from './authorization.ts';
 
 export const grantOf = memoized(({ issued }: InviteRecord): Opened<'invite'> | null =>

@@ -25,7 +25,7 @@ import type {
   RemovalRecord,
   SignedBytes,
 } from '../../../crdt/records.ts';
-import type { Crypto } from '../../ports.ts';
+import type { Crypto } from '../../base/ports.ts';
 import { admitted, byRank, type Admitted, type MemberEntry } from './admissions.ts';
 import { RecordVerifier } from './record-verifier.ts';
 import { sessionEntryOf, sessionIdOf, type SessionEntry } from './session-entry.ts';

@@ -6,8 +6,8 @@ import {
   type OperatorRecord,
   type SignedBytes,
 } from '../../../crdt/records.ts';
-import { invariant } from '../../errors.ts';
-import type { Crypto } from '../../ports.ts';
+import { invariant } from '../../base/errors.ts';
+import type { Crypto } from '../../base/ports.ts';
 
 export interface SessionEntry {
   readonly id: SessionId;

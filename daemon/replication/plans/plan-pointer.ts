@@ -7,7 +7,7 @@ import { lastingChanges, type DecidedInputs } from '../../../crdt/decided.ts';
 import { hex, type Hash, type NodeId, type SessionId } from '../../../crdt/ids.ts';
 import type { PlanPointer } from '../../../crdt/plan.ts';
 import type { Opened, SignedBytes } from '../../../crdt/records.ts';
-import type { Crypto } from '../../ports.ts';
+import type { Crypto } from '../../base/ports.ts';
 
 /** A plan identified by its signed record. Its contents may not have been downloaded yet. */
 export interface PointedPlan {

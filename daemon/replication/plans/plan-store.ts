@@ -6,7 +6,7 @@ import { encode } from '../../../crdt/codec.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { seal, type SignedBytes, type PlanRecord } from '../../../crdt/records.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { EditSession } from '../../node-api.ts';
 import { levelOfEnv, checkHostLevel } from '../level-checks.ts';
 import { decidedHash } from './plan-pointer.ts';

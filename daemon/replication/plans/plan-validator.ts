@@ -19,7 +19,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { Plan, PlanHost, PlanInputs, ServiceChange, Planned } from '../../../crdt/plan.ts';
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import { openAs, signedBytes, type Opened } from '../../../crdt/records.ts';
-import type { Crypto } from '../../ports.ts';
+import type { Crypto } from '../../base/ports.ts';
 import { decidedHash, isHigher, pointerOf, type PointedPlan } from './plan-pointer.ts';
 import type { ApprovalRequest } from '../../../crdt/approval.ts';
 import type { Rules } from '../../../crdt/privileges/privilege.ts';

@@ -1,7 +1,7 @@
 /** The state of the form that adds a file: the file's text, the additional files and the user's options. */
 import { signal } from '@preact/signals';
 import { decodeFile } from '../../../crdt/file/file-text.ts';
-import { reasonOf } from '../../errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { store } from '../data/store.ts';
 import type { ExtraFile } from '../../compose/extra-files.ts';

@@ -9,7 +9,7 @@ import { ExtraFiles, type ExtraFile } from '../../compose/extra-files.ts';
 import { nameOf, type PreparedFile } from './file-plan.ts';
 import { base64 } from '../data/bytes.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError } from '../../base/errors.ts';
 import type { ClientLine } from '../../operations/wire.ts';
 import type { Params } from '../client/api.ts';
 

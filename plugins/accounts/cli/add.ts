@@ -3,7 +3,7 @@ import { decodeFile } from '../../../crdt/file/file-text.ts';
 import { callOperation, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 import { readNamed } from '../../../daemon/sdk/cli-files.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { formatKey, parseKeys } from '../schema/keys.ts';
 
 export async function run(run: Run): Promise<number> {

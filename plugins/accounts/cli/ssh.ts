@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { callOperation } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 
 const sshFailed = 255;
 

@@ -8,7 +8,7 @@ import { chmod, mkdir, readdir, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PluginError, type Plugin, type PluginContext, type ReconcileOutcome } from '../../api.ts';
 import { statOf } from '../../shared/managed-file.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { accountsTopic, versionOf } from '../schema/status.ts';
 import type { AccountFault, DesiredAccount } from '../schema/status.ts';
 import * as sshd from './sshd.ts';
@@ -16,7 +16,7 @@ import { setSudoers, sudoersFile, sudoersOf } from './sudo.ts';
 import { createUser, findUser, placeFile, hasLoginShell, isPasswordLocked } from './system.ts';
 import { ownKeysFile, setOwnKeys } from './user-keys.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 
 export const accountsState = defineState({
   name: 'accounts.json',

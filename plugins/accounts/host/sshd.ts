@@ -5,9 +5,9 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readText } from '../../shared/atomic-file.ts';
-import { installCommand } from '../../shared/packages.ts';
-import { mustRunTool, runTool } from '../../shared/tools.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
+import { installCommand } from '../../../daemon/system/packages.ts';
+import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import { linesOf, outputOf, placeFile, type User } from './system.ts';
 import { hostError } from '../../shared/host-error.ts';
 

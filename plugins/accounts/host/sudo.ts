@@ -1,6 +1,6 @@
 /** Maintains the sudoers file of the accounts. */
-import { installCommand } from '../../shared/packages.ts';
-import { runTool } from '../../shared/tools.ts';
+import { installCommand } from '../../../daemon/system/packages.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import { linesOf, outputOf, placeFile, findUser, hasLoginShell } from './system.ts';
 import type { DesiredAccount } from '../schema/status.ts';
 import { hostError } from '../../shared/host-error.ts';

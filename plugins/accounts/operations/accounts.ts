@@ -5,7 +5,7 @@ import { pointerOf, type LeafPut, type LeafValue } from '../../../crdt/document/
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { count } from '../../../crdt/listed.ts';
 import { removalPuts } from '../../../daemon/sdk/apply.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {
   askHosts,
@@ -24,8 +24,8 @@ import { formatKey, keyLabel, parseKeys, storedKeys, type PublicKey } from '../s
 import { accountsMax, isOnHost, namePattern, nameRule, type Account } from '../schema/kind.ts';
 import type { AccountRow } from './answers.ts';
 import { hostsWith, stateOn, waitForAccounts } from './hosts.ts';
-import { readTextOrEmpty } from '../../shared/system-calls.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 const askMsMax = 5_000;
 

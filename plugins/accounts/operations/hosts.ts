@@ -1,7 +1,7 @@
 /** Reads from the hosts' published status whether they have applied an account. */
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { until } from '../../../daemon/sdk/operations.ts';

@@ -1,6 +1,6 @@
 /** Generates keepalived's configuration and the script that it calls. No side effects. */
 import type { ProgramSpec } from '../../shared/managed-program.ts';
-import { keepDomainLine } from '../../shared/selinux.ts';
+import { keepDomainLine } from '../../../daemon/system/selinux.ts';
 import { unitWord, type UnitDirs } from '../../shared/unit.ts';
 import type { DesiredAddress } from '../schema/status.ts';
 

@@ -5,10 +5,10 @@
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
-import { refuse } from '../../../daemon/errors.ts';
-import { readText, writeFileAtomic } from '../../shared/atomic-file.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
+import { readText, writeFileAtomic } from '../../../daemon/system/atomic-file.ts';
 import { checkVersion } from '../../shared/installation.ts';
-import { mustRunTool, runTool } from '../../shared/tools.ts';
+import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import { networkFile, type StaticSettings } from './network-file.ts';
 
 export const trialFile = '/run/systemd/network/00-trellis-trial.network';

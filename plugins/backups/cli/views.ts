@@ -3,7 +3,7 @@ import { count, listed } from '../../../crdt/listed.ts';
 import { recordTable } from '../../../daemon/cli/layout.ts';
 import { edited, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { versionText } from '../data-version.ts';
 import type {
   BackupList,
@@ -12,7 +12,7 @@ import type {
   RepositoryRow,
   TaskStatus,
 } from '../answers.ts';
-import { utcSecond } from '../../shared/timestamps.ts';
+import { utcSecond } from '../../../daemon/base/timestamps.ts';
 
 const time = (at: string | null): string => (at === null ? '-' : utcSecond(Date.parse(at)));
 

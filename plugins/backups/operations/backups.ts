@@ -1,7 +1,7 @@
 /** `trellis backup run`, `resume`, `ls` and `check`. With `here`, an operation runs on the host that receives it. */
 import { listed } from '../../../crdt/listed.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import { findStorage } from '../../../daemon/sdk/storage.ts';
 import {
   callOf,

@@ -1,6 +1,6 @@
 /** Finds a host that can use a repository, for operations that any such host can run. */
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import { nearestHost, runOn, type TypedCall } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';

@@ -1,6 +1,6 @@
 /** Opens or creates a repository for `repository add` and `init`, without ever creating a second one under its name. */
 import type { HostView } from '../../../crdt/model.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {

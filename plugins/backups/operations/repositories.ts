@@ -7,7 +7,7 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { removalPuts } from '../../../daemon/sdk/apply.ts';
-import { invalid } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editAndPlan, objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
 import { handle, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';

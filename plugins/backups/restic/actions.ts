@@ -3,10 +3,10 @@ import { stat } from 'node:fs/promises';
 import { fieldsOf, numberOr, textOr } from '../../../crdt/facts/fact-fields.ts';
 import { defaultRetention } from '../../../crdt/kinds/backup.ts';
 import type { Retention } from '../../../crdt/objects.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import { findProgram } from '../../shared/find-program.ts';
-import { isOlder } from '../../shared/packages.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { isOlder } from '../../../daemon/system/packages.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type { BackupResult, BackupRow, InitResult, PasswordTest } from '../answers.ts';
 import {
   backupDataOf,

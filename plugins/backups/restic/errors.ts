@@ -1,6 +1,6 @@
 /** Explains why restic failed, from its error output. */
-import { ClusterError } from '../../../daemon/errors.ts';
-import { programTable } from '../../shared/packages.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
+import { programTable } from '../../../daemon/system/packages.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 
 interface Cause {

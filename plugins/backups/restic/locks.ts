@@ -8,7 +8,7 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { hostname as systemHostname } from 'node:os';
-import { programOutput } from '../../shared/start-program.ts';
+import { programOutput } from '../../../daemon/system/start-program.ts';
 
 /** restic refreshes the lock of a running process every five minutes. */
 const lockExpiryMs = 30 * 60_000;

@@ -2,15 +2,15 @@
 import { mkdir, rm, symlink, writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { readText } from '../../shared/atomic-file.ts';
-import { programPath } from '../../shared/install-package.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
+import { programPath } from '../../../daemon/system/install-package.ts';
 import type { InstallOptions } from '../../shared/installation.ts';
 import { failure, problemIn, resticError } from './errors.ts';
 import { abandonedHostname, mayUnlockAsSystem, withHostname } from './locks.ts';
 import { prepare, sshLog, type ResticHost, type Setup } from './setup.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
-import { startProgram } from '../../shared/start-program.ts';
-import type { CommandResult } from '../../shared/launcher.ts';
+import { startProgram } from '../../../daemon/system/start-program.ts';
+import type { CommandResult } from '../../../daemon/system/launcher.ts';
 
 export interface ResticOptions extends InstallOptions {
   /** Stops restic, and makes the call reject with the signal's reason. */

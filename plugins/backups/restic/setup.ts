@@ -1,11 +1,11 @@
 /** Prepares what restic needs on this host: the programs, a clean environment, and the files for SSH. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { asClusterError } from '../../../daemon/errors.ts';
+import { asClusterError } from '../../../daemon/base/errors.ts';
 import type { SecretSource } from '../../secrets-api.ts';
-import { canInstall } from '../../shared/install-package.ts';
+import { canInstall } from '../../../daemon/system/install-package.ts';
 import { requireProgram, type InstallOptions } from '../../shared/installation.ts';
-import { Masker } from '../../shared/masker.ts';
+import { Masker } from '../../../daemon/base/masker.ts';
 import { parseCredentials, parsePassword } from '../credentials.ts';
 import { failure } from './errors.ts';
 import { uniqueHostname } from './locks.ts';

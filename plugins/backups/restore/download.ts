@@ -2,11 +2,11 @@
 import { chmod, chown } from 'node:fs/promises';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { findStorage } from '../../../daemon/sdk/storage.ts';
 import { reportStep, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { replicateReplaced, storageDataKey, type KeptData } from '../../storage/service.ts';
 import { list, restoreTo } from '../restic/actions.ts';
 import { backupsKey } from '../service.ts';
@@ -14,7 +14,7 @@ import { agentKey } from '../tasks/agent.ts';
 import { pauseOf } from '../tasks/status.ts';
 import type { restoreCommands } from './commands.ts';
 import { assertReplaceable } from './target.ts';
-import { bytesIn } from '../../shared/disk-usage.ts';
+import { bytesIn } from '../../../daemon/system/disk-usage.ts';
 import { forbidden } from '../../../daemon/sdk/operations.ts';
 
 const progressIntervalMs = 2_000;

@@ -2,7 +2,7 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { servicesOn } from '../../../daemon/sdk/storage.ts';
 import { callOf, runOn, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
@@ -27,7 +27,7 @@ import {
   type Target,
 } from './target.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
-import { utcSecond } from '../../shared/timestamps.ts';
+import { utcSecond } from '../../../daemon/base/timestamps.ts';
 
 export async function restore(
   context: OperationContext,

@@ -3,7 +3,7 @@ import type { StorageSpec } from '../../../crdt/kinds/storage.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { refuse, ClusterError } from '../../../daemon/errors.ts';
+import { refuse, ClusterError } from '../../../daemon/base/errors.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { findHost, notFound } from '../../../daemon/sdk/operations.ts';
 import {
@@ -19,7 +19,7 @@ import type { Repository } from '../schema/kind.ts';
 import { isDirectory } from '../schema/location.ts';
 import { lacks, unavailable, type Identity } from '../tasks/identity.ts';
 import { identityOf, type TaskState } from '../tasks/status.ts';
-import { utcSecond } from '../../shared/timestamps.ts';
+import { utcSecond } from '../../../daemon/base/timestamps.ts';
 
 export interface Target {
   readonly host: HostView;

@@ -7,7 +7,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Storage } from '../../../crdt/objects.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { secretSource, type PluginKey } from '../../api.ts';

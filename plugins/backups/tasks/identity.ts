@@ -7,7 +7,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { numberOrZero, textOrEmpty, type Parsed } from '../../../crdt/shapes.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { knownFailure } from '../restic/errors.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 import { isDirectory } from '../schema/location.ts';

@@ -2,11 +2,11 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hash32 } from '../../../crdt/hash32.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { selfHost } from '../../../daemon/sdk/operations.ts';
 import { secretSource } from '../../api.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 import { problemOf } from '../restic/errors.ts';
 import type { Restic, ResticOptions } from '../restic/restic.ts';
 import { secretsOf, type Repository, type RepositorySpec } from '../schema/kind.ts';

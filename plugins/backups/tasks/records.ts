@@ -1,9 +1,9 @@
 /** Keeps this host's task records on disk, and publishes them to the other hosts. */
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { backupsTopic, type TaskRecord, taskRecordShape } from './status.ts';
 import { z } from 'zod';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import type { FactOf } from '../../../crdt/facts/topic.ts';
 
 const tasksState = defineState({

@@ -1,9 +1,9 @@
 /** Installs and checks what a host needs to use volumes. */
 import type { PluginContext } from '../../api.ts';
-import { mountProblem } from '../../shared/container.ts';
+import { mountProblem } from '../../../daemon/system/container.ts';
 import { Installation } from '../../shared/installation.ts';
-import { reasonOf } from '../../shared/reason.ts';
-import { runTool } from '../../shared/tools.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 const recheckMs = 30_000;
 

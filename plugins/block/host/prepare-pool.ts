@@ -4,10 +4,10 @@ import { mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type InspectedDisk, inspectDisk, listBlockDevices } from '../../shared/block-devices.ts';
 import { btrfsProblem } from '../../shared/btrfs-problem.ts';
-import { diskSpaceAt } from '../../shared/disk-usage.ts';
+import { diskSpaceAt } from '../../../daemon/system/disk-usage.ts';
 import { setFstabEntry } from '../../shared/fstab.ts';
 import { runSlow } from '../../shared/run-slow.ts';
-import { mustRunTool } from '../../shared/tools.ts';
+import { mustRunTool } from '../../../daemon/system/tools.ts';
 
 export interface PreparedPool {
   readonly path: string;

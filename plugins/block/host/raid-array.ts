@@ -2,11 +2,11 @@
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { writeIfChanged } from '../../shared/atomic-file.ts';
+import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { runSlow } from '../../shared/run-slow.ts';
 import { iscsiPort } from '../schema.ts';
 import { headerBytes, scsiVendor } from './targets.ts';
-import { readTextOrEmpty, unlessFailing } from '../../shared/system-calls.ts';
+import { readTextOrEmpty, unlessFailing } from '../../../daemon/base/system-calls.ts';
 
 export interface Portal {
   readonly address: string;

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
-import { oneAtATime } from '../../shared/one-at-a-time.ts';
+import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 import { iscsiPort } from '../schema.ts';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 export const scsiVendor = 'Trellis';
 /** The space for md's superblock and bitmap at the start of a copy. */

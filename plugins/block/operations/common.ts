@@ -1,7 +1,7 @@
 /** What the operations of this plugin share. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { parseSize } from '../../../crdt/durations.ts';
-import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan } from '../../../daemon/sdk/edits.ts';

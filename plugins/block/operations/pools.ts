@@ -4,7 +4,7 @@ import { volumeBytes } from '../../../crdt/kinds/storage.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { pathsOverlap, storagePathProblem } from '../../../crdt/storage-path.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {
   callOf,
@@ -27,7 +27,7 @@ import { onPoolHost, pickPools, reserve } from '../offers.ts';
 import { blockPut, blockRecords, poolHost } from '../records.ts';
 import { poolRows, volumeRow, volumeRows } from '../status.ts';
 import { blockKey, explained, findVolume, save, sizeOf, untilComplete } from './common.ts';
-import { timeoutFactor } from '../../shared/timeout-factor.ts';
+import { timeoutFactor } from '../../../daemon/base/timeout-factor.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 

@@ -13,7 +13,7 @@ import { newId, onPoolHost, pickPools, reserve } from '../offers.ts';
 import { blockPut, blockRecords, freeStepBytes, type Volume } from '../records.ts';
 import { poolRows, userOf, volumeRow } from '../status.ts';
 import { findVolume, save, sizeOf, untilComplete } from './common.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 type StorageSpec = NonNullable<DesiredFile['storage']>[number];

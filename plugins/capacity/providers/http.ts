@@ -1,7 +1,7 @@
 /** Calls a cloud's JSON API. */
 import type { z } from 'zod';
 import { callMsMax, parseResponse, RejectedRequest } from './provider.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import type { Timers } from '../../timers.ts';
 
 const pagesMax = 100;

@@ -10,7 +10,7 @@ import {
   machineSchema,
   machineSizeSchema,
 } from './provider.ts';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 /** EX_TEMPFAIL */
 const rejectedExitCode = 75;

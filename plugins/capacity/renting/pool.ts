@@ -11,7 +11,7 @@ import {
 } from '../providers/provider.ts';
 import type { RentedMachine, RentingStatus } from '../answers.ts';
 import { cooldownMsDefault } from '../../../crdt/kinds/scale.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import { backoff } from '../../timers.ts';
 
 export const hourMs = 3_600_000;

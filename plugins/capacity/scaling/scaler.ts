@@ -4,7 +4,7 @@ import { demands, type Demand } from './demand.ts';
 import { cooldownMsDefault } from '../../../crdt/kinds/scale.ts';
 import { activeInputs } from '../automation.ts';
 import { makePlan } from '../../../daemon/sdk/edits.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 
 /** How long the load must stay high. This covers at least two samples. */
 const growMs = 20_000;

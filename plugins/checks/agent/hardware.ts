@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readDisks, readMemory } from '../../inventory/hardware.ts';
 import { namesIn, readValue, type Source } from '../../inventory/source.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { listingOf, type Listing } from '../listing.ts';
 
 type Item = readonly [string, string];

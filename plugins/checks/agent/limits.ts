@@ -1,7 +1,7 @@
 /** Measures the quantities of `min` and `max`. */
 import { count } from '../../../crdt/listed.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { readHostUsage, type HostUsage } from '../../../daemon/sdk/usage.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { dockerKey } from '../../docker/plugin.ts';
@@ -11,7 +11,7 @@ import { dayMs, quantities, type Quantity } from '../schema/bounds.ts';
 import { listDisks } from './hardware.ts';
 import { outcomeOf, type Outcome } from './outcome.ts';
 import type { UpdateCounter } from './updates.ts';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 /** A value and its description, or null if this host cannot measure it. */
 type Measurement = readonly [value: number, text: string] | null;

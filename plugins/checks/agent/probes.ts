@@ -4,7 +4,7 @@ import http from 'node:http';
 import https from 'node:https';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { count, listed } from '../../../crdt/listed.ts';
-import { mustRunTool, runTool } from '../../shared/tools.ts';
+import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import type { Tasks } from '../../tasks/service.ts';
 import type { HostCheck } from '../definitions.ts';
 import { listingOf } from '../listing.ts';

@@ -1,11 +1,11 @@
 /** Counts the pending updates with apt. It never refreshes the package lists. */
 import { z } from 'zod';
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { ClusterError } from '../../../daemon/errors.ts';
-import { isInContainer } from '../../shared/container.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
+import { isInContainer } from '../../../daemon/system/container.ts';
 import type { Updates } from '../report.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
-import { runTool } from '../../shared/tools.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import type { StatePlace } from '../../api.ts';
 
 const listsDir = '/var/lib/apt/lists';

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { callOperation, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 
 export async function run(run: Run): Promise<number> {
   const file = String(run.params['file']);

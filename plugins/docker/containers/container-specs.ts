@@ -5,7 +5,7 @@
 import type { DesiredInstance } from '../../api.ts';
 import { label, type Labels } from '../labels.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 export type ContainerSpec = Pick<DesiredInstance, 'revision' | 'ports' | 'health'>;
 

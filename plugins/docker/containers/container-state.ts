@@ -1,7 +1,7 @@
 /** Converts the engine's description of a container to the plugin's own representation. No side effects. */
 import type { ContainerInfo, ContainerInspectInfo } from 'dockerode';
 import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import { parseTimestamp } from '../../shared/timestamps.ts';
+import { parseTimestamp } from '../../../daemon/base/timestamps.ts';
 import { describeExit, isOomExit } from '../status/exit-reasons.ts';
 import { withoutMountOptions } from '../engine/errors.ts';
 import type { Reason } from '../../../crdt/reason.ts';

@@ -13,10 +13,10 @@ import type { DesiredInstance, DesiredView, ItemFailure, PluginContext } from '.
 import { Disks } from '../../shared/disks.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { conflict } from '../../shared/network-rules.ts';
-import { oneAtATime } from '../../shared/one-at-a-time.ts';
-import { reasonOf } from '../../shared/reason.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
-import { isCode, orNull } from '../../shared/system-calls.ts';
+import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
+import { isCode, orNull } from '../../../daemon/base/system-calls.ts';
 import { hostMounts, type HostMount } from './host-resources.ts';
 
 const recordShape = z.object({

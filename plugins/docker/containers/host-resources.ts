@@ -14,7 +14,7 @@ import {
   isSystemPath,
 } from '../../../crdt/privileges/host-paths.ts';
 import { PluginError, type DesiredMount } from '../../api.ts';
-import { isInContainer } from '../../shared/container.ts';
+import { isInContainer } from '../../../daemon/system/container.ts';
 import { reasonOf } from '../engine/errors.ts';
 import type { StartProblem } from '../../../crdt/reason.ts';
 import { isAtOrBelow } from '../../../crdt/files/names.ts';

@@ -7,7 +7,7 @@ import type { PluginContext } from '../../api.ts';
 import { WriteQueue } from '../queues.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import { listOf } from '../../../crdt/shapes.ts';
 
 interface IntendedStop {

@@ -5,7 +5,7 @@
 import type { ContainerCreateOptions, EndpointSettings, HostConfig } from 'dockerode';
 import { hasOwnAddress, joinedIn } from '../../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance } from '../../api.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 /** A Docker network that connects containers on this host only, and uses Docker's built-in DNS. */
 export interface SharedNetwork {

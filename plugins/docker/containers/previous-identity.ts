@@ -14,7 +14,7 @@ import type { ContainerInfo } from 'dockerode';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { ItemFailure, PluginContext } from '../../api.ts';
-import { isInContainer } from '../../shared/container.ts';
+import { isInContainer } from '../../../daemon/system/container.ts';
 import type { Engine } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { type Self, isOurs, isOwnName, label, type Labels } from '../labels.ts';

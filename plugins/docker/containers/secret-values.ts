@@ -2,7 +2,7 @@
 import type { ContainerCreateOptions } from 'dockerode';
 import { replacePlaceholders } from '../../../crdt/files/secrets.ts';
 import type { DesiredInstance, PluginContext } from '../../api.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 /** Throws CONFLICT if a value is missing or is not text. */
 export function withSecretValues(

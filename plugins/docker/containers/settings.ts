@@ -2,7 +2,7 @@
 import type { ContainerCreateOptions, HostConfig } from 'dockerode';
 import type { DesiredInstance } from '../../api.ts';
 import { deviceSettings } from './host-resources.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 const ownLabel = /^trellis\./;
 const logSizeDefault = '10m';

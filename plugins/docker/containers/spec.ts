@@ -11,7 +11,7 @@ import { type NetworkPlace, networkOptions } from './namespaces.ts';
 import { hostSettings, labelsOf, settingsOptions } from './settings.ts';
 import { bindOf, published } from '../network/published.ts';
 import type { PortForwarding } from '../../routes-api.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 export interface Place extends NetworkPlace {
   readonly view: Pick<DesiredView, 'clusterId' | 'hostId' | 'env' | 'advertise'>;

@@ -33,7 +33,7 @@ import type { Reason } from '../../../crdt/reason.ts';
 import type { WaitCode } from '../../../crdt/facts/instance-reason.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 import { z } from 'zod';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
 
 type Container = Pick<Observed, 'state'>;

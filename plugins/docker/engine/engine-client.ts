@@ -8,7 +8,7 @@ import { Agent, type IncomingMessage } from 'node:http';
 import { inspect, promisify } from 'node:util';
 import Docker from 'dockerode';
 import type { EngineProblem } from '../../container-runtime.ts';
-import { isOlder } from '../../shared/packages.ts';
+import { isOlder } from '../../../daemon/system/packages.ts';
 
 /** The newest Docker API version whose responses this code has been checked against. */
 const newestApi = '1.52';

@@ -12,7 +12,7 @@
  */
 import type Docker from 'dockerode';
 import { jsonOrNull } from '../../../crdt/json.ts';
-import { timestampFromSeconds } from '../../shared/timestamps.ts';
+import { timestampFromSeconds } from '../../../daemon/base/timestamps.ts';
 import { PluginError, type PluginContext } from '../../api.ts';
 import type { DockerConfig } from '../config.ts';
 import {
@@ -22,12 +22,12 @@ import {
   type Product,
 } from './engine-client.ts';
 import { reasonOf, engineRejected, statusOf, unreachable } from './errors.ts';
-import type { Masker } from '../../shared/masker.ts';
+import type { Masker } from '../../../daemon/base/masker.ts';
 import { maskError } from '../logs/masking.ts';
 import { backoff, type Timers } from '../../timers.ts';
 import { splitLines } from '../logs/output-lines.ts';
 import { Readable, Stream } from 'node:stream';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 export type EngineState = 'ok' | 'absent' | 'hung';
 

@@ -1,5 +1,5 @@
 /** Converts container engine errors to the daemon's error codes. */
-import { reasonOf as plainReasonOf } from '../../shared/reason.ts';
+import { reasonOf as plainReasonOf } from '../../../daemon/base/error-reason.ts';
 import { PluginError, type ItemFailure } from '../../api.ts';
 import type { Reason, StartProblem } from '../../../crdt/reason.ts';
 

@@ -6,7 +6,7 @@ import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cgroupParentOf } from '../containers/spec.ts';
 import type { Timers } from '../../timers.ts';
-import { sendSignal, unlessGone } from '../../shared/system-calls.ts';
+import { sendSignal, unlessGone } from '../../../daemon/base/system-calls.ts';
 
 /** The freezer hierarchy's mount point for cgroup v1 and v2. */
 const freezerRoots = ['/sys/fs/cgroup/freezer', '/sys/fs/cgroup'];

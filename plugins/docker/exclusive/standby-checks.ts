@@ -5,7 +5,7 @@
 import { statfs } from 'node:fs/promises';
 import type { Reason } from '../../../crdt/reason.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 import { type Observed, indexByName, isActive } from '../containers/diff.ts';
 import { missingDevice } from '../containers/host-resources.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';

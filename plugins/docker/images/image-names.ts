@@ -14,7 +14,7 @@ import { Limiter } from '../queues.ts';
 import { inspectImage } from '../engine/calls.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 
 export const namesFile = 'image-names.json';
 /** The maximum number of added tags. Further containers are shown with image IDs. */

@@ -16,7 +16,7 @@ import { unlessMissing } from '../engine/errors.ts';
 import { label } from '../labels.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import { recordOf } from '../../../crdt/shapes.ts';
 import type { EngineParts } from '../engine/engine.ts';
 

@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { dockerHub, registryOf, parseRegistryLogin } from '../../../crdt/containers/registries.ts';
-import { programOutput } from '../../shared/start-program.ts';
+import { programOutput } from '../../../daemon/system/start-program.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import type { PluginContext } from '../../api.ts';
 import type { Credential } from '../../secrets-api.ts';

@@ -17,7 +17,7 @@ import type { Blobs, PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { z } from 'zod';
 import type { Timers } from '../../timers.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 
 export const manifestMediaType = 'application/vnd.oci.image.manifest.v1+json';
 

@@ -1,6 +1,6 @@
 /** Masks the values of secrets in everything that the engine reports about a container, before anything shortens it. */
 import type { ContainerInspectInfo } from 'dockerode';
-import type { Masker } from '../../shared/masker.ts';
+import type { Masker } from '../../../daemon/base/masker.ts';
 import type { LogPiece } from './output-lines.ts';
 import type { OutputLine } from '../../container-runtime.ts';
 

@@ -5,9 +5,9 @@
  * line have the same timestamp. A process's last output may lack a line feed, so the next entry follows directly. Each
  * entry is a separate frame, except with a TTY, where only line feeds separate entries.
  */
-import { parseTimestamp } from '../../shared/timestamps.ts';
+import { parseTimestamp } from '../../../daemon/base/timestamps.ts';
 import type { OutputLine } from '../../container-runtime.ts';
-import type { Masker } from '../../shared/masker.ts';
+import type { Masker } from '../../../daemon/base/masker.ts';
 
 /** Lines are truncated to this length. */
 export const lineBytesMax = 64 << 10;

@@ -7,9 +7,9 @@ import { isMissing, unlessMissing } from '../engine/errors.ts';
 import { type LogPiece, separateRuns } from './output-lines.ts';
 import { cgroupsOf } from '../exclusive/gate-processes.ts';
 import type { Exec } from 'dockerode';
-import { sendSignal } from '../../shared/system-calls.ts';
+import { sendSignal } from '../../../daemon/base/system-calls.ts';
 import { timeOf } from '../containers/container-state.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 

@@ -6,10 +6,10 @@ import type { Engine } from '../engine/engine.ts';
 import { reasonOf, statusIn, unlessMissing, conflict } from '../engine/errors.ts';
 import { label, hostFilter, type Self } from '../labels.ts';
 import { type Subnet, overlaps, parseRoutes, parseSubnet } from './subnets.ts';
-import { readText } from '../../shared/atomic-file.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { Limiter } from '../queues.ts';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 /**
  * How many subnets to try before giving up. The engine rejects a subnet if it has an overlap that Trellis could not

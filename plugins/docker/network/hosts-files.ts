@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import type { DesiredInstance, DesiredView, NameTarget, PluginContext } from '../../api.ts';
 import { hostnameOf } from '../containers/spec.ts';
 import { namesIn } from '../state-files.ts';
-import { readText } from '../../shared/atomic-file.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
 import type { ServiceRoute } from '../../routes-api.ts';
 import { joinedIn, hasOwnAddress } from '../../../crdt/containers/shared-namespaces.ts';
 import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';

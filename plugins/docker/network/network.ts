@@ -26,7 +26,7 @@ import {
   tryFreeSubnets,
   noFreeSubnet,
 } from './bridges.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import { parsedBy } from '../../../crdt/shapes.ts';
 import type { EngineParts } from '../engine/engine.ts';
 import { formatIpv4 } from '../../../crdt/addresses/networks.ts';

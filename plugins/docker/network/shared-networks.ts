@@ -10,7 +10,7 @@ import { existsSync } from 'node:fs';
 import type { ContainerInspectInfo, NetworkInspectInfo } from 'dockerode';
 import type { DesiredInstance, DesiredView, PluginContext } from '../../api.ts';
 import { zoneScript } from '../../shared/firewalld-zone.ts';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isMissing, reasonOf, statusIn, conflict } from '../engine/errors.ts';
 import { type SharedNetwork, endpointOf } from '../containers/namespaces.ts';
@@ -32,7 +32,7 @@ import {
 } from './bridges.ts';
 import { KeyedQueue } from '../queues.ts';
 import { ipv4Number } from '../../../crdt/addresses/networks.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 export class SharedNetworks {
   readonly #engine: Engine;

@@ -13,7 +13,7 @@ import { conflict } from '../engine/errors.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 
 const pollMs = 250;
 /** How many rollouts are remembered for which this host started a pre-rollout command, such as a database migration. */

@@ -9,7 +9,7 @@ import { label, type Labels } from '../labels.ts';
 import { WriteQueue } from '../queues.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import { recordOf, type Parsed } from '../../../crdt/shapes.ts';
 
 type TrialKey = Pick<TrialRecord, 'revision' | 'change'>;

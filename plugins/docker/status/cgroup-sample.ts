@@ -4,8 +4,8 @@
  */
 import { accessSync, constants, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Cgroup } from '../../shared/cgroup-paths.ts';
-import { isCode, unlessFailing } from '../../shared/system-calls.ts';
+import type { Cgroup } from '../../../daemon/system/cgroup-paths.ts';
+import { isCode, unlessFailing } from '../../../daemon/base/system-calls.ts';
 
 export interface CgroupSample {
   /**

@@ -21,7 +21,7 @@ import type { HealthTargets } from './health-targets.ts';
 import type { MountedFiles } from '../volumes/mounted-files.ts';
 import { specKeyOf } from '../volumes/reloads.ts';
 import type { BaseParts } from '../parts.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 import { secretWait } from '../containers/start-order.ts';
 
 /** The maximum number of instances in this host's published status, which must stay below 256 KiB. */

@@ -6,10 +6,10 @@
 import { join } from 'node:path';
 import { exitShape } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
-import { writeDurably } from '../../shared/atomic-file.ts';
+import { writeDurably } from '../../../daemon/system/atomic-file.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
-import { defineState, readState } from '../../shared/state.ts';
+import { defineState, readState } from '../../../daemon/system/state.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
 
 export const jobShape = z.object({

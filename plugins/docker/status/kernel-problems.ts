@@ -6,7 +6,7 @@ import type { KernelProblem } from '../../../crdt/facts/instances-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import type { PluginContext } from '../../api.ts';
-import { CgroupPaths } from '../../shared/cgroup-paths.ts';
+import { CgroupPaths } from '../../../daemon/system/cgroup-paths.ts';
 import { type CgroupSample, readSample } from './cgroup-sample.ts';
 
 const pollMs = 10_000;

@@ -18,7 +18,7 @@ import { SeenContainers } from '../containers/seen-containers.ts';
 import { HealthTargets } from './health-targets.ts';
 import { queryContainers } from '../engine/calls.ts';
 import type { BaseParts } from '../parts.ts';
-import { unlessBug } from '../../shared/system-calls.ts';
+import { unlessBug } from '../../../daemon/base/system-calls.ts';
 import { StatusPublisher } from './publisher.ts';
 
 /** The delay before the status is rebuilt after a change, multiplied by the number of containers being worked on. */

@@ -5,7 +5,7 @@
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { timestampFromMs } from '../../shared/timestamps.ts';
+import { timestampFromMs } from '../../../daemon/base/timestamps.ts';
 import type { PluginContext } from '../../api.ts';
 import type { OutputLine, InstanceRun } from '../../container-runtime.ts';
 import type { EngineEvent } from '../engine/engine.ts';
@@ -15,11 +15,11 @@ import { mergeLines } from '../logs/instance-output.ts';
 import { label } from '../labels.ts';
 import type { LastExits } from './last-exits.ts';
 import type { FoundRun } from '../containers/container-state.ts';
-import { replaceFile } from '../../shared/atomic-file.ts';
+import { replaceFile } from '../../../daemon/system/atomic-file.ts';
 import { KeyedQueue } from '../queues.ts';
 import { namesIn } from '../state-files.ts';
 import { z } from 'zod';
-import { defineState, readState } from '../../shared/state.ts';
+import { defineState, readState } from '../../../daemon/system/state.ts';
 import { listOf } from '../../../crdt/shapes.ts';
 
 /** The limit on saved log lines across all previous containers of an instance. The newest lines are kept. */

@@ -16,14 +16,14 @@ import {
   writeInPlace,
   type Writable,
 } from '../../shared/managed-file.ts';
-import { writeFileAtomic } from '../../shared/atomic-file.ts';
+import { writeFileAtomic } from '../../../daemon/system/atomic-file.ts';
 import { conflict } from '../engine/errors.ts';
 import { KeyedQueue } from '../queues.ts';
 import type { MountSource } from './mount-source.ts';
 import type { SecretRef } from '../../../crdt/files/secrets.ts';
 import { namesIn } from '../state-files.ts';
 import { z } from 'zod';
-import { defineState, readState } from '../../shared/state.ts';
+import { defineState, readState } from '../../../daemon/system/state.ts';
 
 export type InstanceSpecKey = Pick<DesiredInstance, 'instance' | 'spec'>;
 

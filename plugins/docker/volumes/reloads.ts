@@ -16,7 +16,7 @@ import { Trial, trialLimits } from '../rollout/trial.ts';
 import { runCommand } from '../containers/run-command.ts';
 import { inspectContainer } from '../engine/calls.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
-import { readTextOrEmpty } from '../../shared/system-calls.ts';
+import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
 
 const pollMs = 200;
 /**

@@ -11,7 +11,7 @@ import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import type { PluginContext } from '../../api.ts';
 import type { Engine } from '../engine/engine.ts';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 /** The label for files shared by all containers, without container-specific categories. */
 const sharedLabel = ':container_file_t:s0';

@@ -19,15 +19,15 @@ import { reasonOf } from '../engine/errors.ts';
 import { helperName, createHelper } from '../containers/helper-containers.ts';
 import { ImageUsers } from '../images/image-users.ts';
 import type { Volumes } from './volumes.ts';
-import { volumeParts } from '../../shared/volume-parts.ts';
+import { volumeParts } from '../../../daemon/system/volume-parts.ts';
 import { discardContainer, removeVolume } from '../engine/calls.ts';
 import type { MountSource } from './mount-source.ts';
 import { namesIn } from '../state-files.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { findUnsafeLink } from '../containers/host-resources.ts';
-import { mustRunTool } from '../../shared/tools.ts';
+import { mustRunTool } from '../../../daemon/system/tools.ts';
 import type { EngineParts } from '../engine/engine.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 import { unpack } from '../../shared/unpack.ts';
 
 const initTimeoutMs = 600_000;

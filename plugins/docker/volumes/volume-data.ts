@@ -13,7 +13,7 @@ import type { PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import { recordOf, type Parsed } from '../../../crdt/shapes.ts';
 
 /**

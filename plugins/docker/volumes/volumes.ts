@@ -23,11 +23,11 @@ import type { Engine } from '../engine/engine.ts';
 import { isMissing, reasonOf, statusIn, unlessMissing, conflict } from '../engine/errors.ts';
 import { containerNameOf, isOurs, label, hostFilter, type Self, shortHash } from '../labels.ts';
 import { VolumeData } from './volume-data.ts';
-import { freePaths } from '../../shared/volume-parts.ts';
+import { freePaths } from '../../../daemon/system/volume-parts.ts';
 import { inspectImage, listVolumes } from '../engine/calls.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 
 /** The maximum number of volumes in this host's published status, whose size is limited. */
 const listedMax = 250;

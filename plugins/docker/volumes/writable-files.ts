@@ -12,7 +12,7 @@ import { basename, dirname, join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { type Writable, writeByRename } from '../../shared/managed-file.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 type Permissions = Pick<Writable, 'uid' | 'gid' | 'mode'>;
 

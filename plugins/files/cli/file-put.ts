@@ -3,7 +3,7 @@
  * separately first.
  */
 import { namedBytesMax, packed, readNamed } from '../../../daemon/sdk/cli-files.ts';
-import { invalid } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/base/errors.ts';
 import { callOperation, plainText, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 

@@ -12,9 +12,9 @@ import { PluginError } from '../../api.ts';
 import type { ItemFailure, Plugin, PluginContext, ReconcileOutcome } from '../../api.ts';
 import type { DesiredFile, HostFile, ViewFiles } from '../../files-api.ts';
 import { Verified, driftOf, statOf, writableOf, writeByRename } from '../../shared/managed-file.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
 
 const placedFile = z.object({

@@ -4,7 +4,7 @@
  */
 import { effectiveValue, type ConfigValue } from '../../../crdt/files/model.ts';
 import { ownPointer } from '../../../crdt/kinds/value.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { usersOf } from '../../../daemon/sdk/plan.ts';
 import { handle } from '../../../daemon/sdk/operations.ts';

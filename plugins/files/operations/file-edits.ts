@@ -1,7 +1,7 @@
 /** Writes a change to a configuration value or file, and updates the services that use it. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
-import { invalid } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/base/errors.ts';
 import { newFileErrors, usersIn, viewAfter } from '../../../daemon/sdk/edits.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';

@@ -7,7 +7,7 @@ import { resolveName, knownNames } from '../../../crdt/files/references.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { inlineError } from '../../../crdt/kinds/file-body.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
-import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, invalid, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { contentOf, listsFor, namesIn, ValueResolver } from '../../../daemon/sdk/plan.ts';
 import { findHost, handle, type ParamsOf } from '../../../daemon/sdk/operations.ts';

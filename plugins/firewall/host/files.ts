@@ -1,9 +1,9 @@
 /** The firewall plugin's files: the rules to load at boot, and the state that persists across daemon restarts. */
 import { z } from 'zod';
-import { keepDomainLine } from '../../shared/selinux.ts';
+import { keepDomainLine } from '../../../daemon/system/selinux.ts';
 import { validEntries } from './allowlist.ts';
 import { type OutgoingLimits, validLimits } from '../schema/outgoing.ts';
-import { defineState } from '../../shared/state.ts';
+import { defineState } from '../../../daemon/system/state.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
 
 export const bootRulesName = 'kept.nft';

@@ -11,7 +11,7 @@ import { listeningMark, sshPortsOf } from './listeners.ts';
 import type { Machine } from './machine.ts';
 import { type HostState, restrictsPorts } from './policy.ts';
 import type { FirewallPorts } from './ports.ts';
-import type { StateFile } from '../../shared/state.ts';
+import type { StateFile } from '../../../daemon/system/state.ts';
 
 /**
  * How often to check whether the host's listening sockets have changed. SSH ports are detected again when they have, or

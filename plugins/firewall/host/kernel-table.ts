@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
-import { writeIfChanged } from '../../shared/atomic-file.ts';
+import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { bootRulesName, bootScript, bootScriptName } from './files.ts';
 import { errorOf, mustRun, run, type Machine } from './machine.ts';
 import { monitorTable } from './monitor.ts';

@@ -2,10 +2,10 @@
 import { networkInterfaces } from 'node:os';
 import { PluginError, type PluginContext } from '../../api.ts';
 import { checkVersion } from '../../shared/installation.ts';
-import { toolMissing, runTool, type ToolResult } from '../../shared/tools.ts';
+import { toolMissing, runTool, type ToolResult } from '../../../daemon/system/tools.ts';
 import type { Interface } from './policy.ts';
 import { hasNetAdmin } from '../../shared/network-rules.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 
 export interface Machine {
   /** A command prefix for every tool, for example to enter another network namespace. */

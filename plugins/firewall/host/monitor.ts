@@ -2,7 +2,7 @@
 import type { Machine } from './machine.ts';
 import type { PluginContext } from '../../api.ts';
 import { backoff } from '../../timers.ts';
-import { startProgram, type StartedProgram } from '../../shared/start-program.ts';
+import { startProgram, type StartedProgram } from '../../../daemon/system/start-program.ts';
 
 const restartMsMin = 200;
 const restartMsMax = 30_000;

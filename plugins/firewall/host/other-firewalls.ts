@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { defaultRouteInterfaces } from '../../shared/uplinks.ts';
 import type { Opening, State } from './files.ts';
 import { mustRun, run, type Machine } from './machine.ts';
-import type { StateFile } from '../../shared/state.ts';
+import type { StateFile } from '../../../daemon/system/state.ts';
 
 const comment = 'trellis';
 

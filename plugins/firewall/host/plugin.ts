@@ -14,7 +14,7 @@ import type {
   RunningPlugin,
 } from '../../api.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { firewallState, type State } from './files.ts';
 import { FirewallReconciler, type Parts, type ActiveRules } from './reconciler.ts';
 import { KernelTable, removeTable, tableNameOf, type TableOwner } from './kernel-table.ts';
@@ -27,8 +27,8 @@ import { Trials } from './trial.ts';
 import { Witness } from './witness.ts';
 import { conflict } from '../../shared/network-rules.ts';
 import { blocksMore } from './outgoing.ts';
-import { StateFile } from '../../shared/state.ts';
-import { oneAtATime } from '../../shared/one-at-a-time.ts';
+import { StateFile } from '../../../daemon/system/state.ts';
+import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { restrictsPorts, policyOf } from './policy.ts';
 import { connectionsOf } from './connections.ts';

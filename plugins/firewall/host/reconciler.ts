@@ -3,7 +3,7 @@
  * until it is confirmed, and closes connections that are now forbidden.
  */
 import type { DesiredFirewall } from '../schema/desired.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { connectionsOf, closeConnection, closedMax, type Connection } from './connections.ts';
 import type { KernelTable } from './kernel-table.ts';
 import { listenersOf } from './listeners.ts';

@@ -12,7 +12,7 @@ import { filterOf, type Attempt } from './verdict.ts';
 import { unmanagedListeners, rangeOf } from './allowlist.ts';
 import type { AllowlistEntry, Listener, Allowlist } from './allowlist.ts';
 import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 export interface ReportInput {
   readonly desired: DesiredFirewall;

@@ -9,7 +9,7 @@ import type { PluginContext } from '../../api.ts';
 import { isNarrower, type Allowlist } from './allowlist.ts';
 import type { OutgoingLimits } from '../schema/outgoing.ts';
 import { blocksMore } from './outgoing.ts';
-import type { StateFile } from '../../shared/state.ts';
+import type { StateFile } from '../../../daemon/system/state.ts';
 import type { State } from './files.ts';
 
 export interface Trial {

@@ -12,7 +12,7 @@ import {
 } from '../schema/settings.ts';
 import type { PortRange, PortSetting } from '../schema/settings.ts';
 import { usualPorts } from '../host/policy.ts';
-import { invalid } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { callOf, findHost, runOn, type ParamsOf } from '../../../daemon/sdk/operations.ts';

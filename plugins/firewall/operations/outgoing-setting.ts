@@ -2,7 +2,7 @@
 import { networkHint, readNetwork } from '../../../crdt/addresses/networks.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { invalid, refuse } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { assertRole, editSettings, settingItems } from '../../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';

@@ -13,7 +13,7 @@ import {
 } from '../schema/settings.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
-import { reasonOf, invalid, refuse } from '../../../daemon/errors.ts';
+import { reasonOf, invalid, refuse } from '../../../daemon/base/errors.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { callOf, runOn } from '../../../daemon/sdk/operations.ts';

@@ -24,7 +24,7 @@ import { portRules } from './port-rules.ts';
 import { tunnelTopic } from '../../../crdt/facts/tunnel-fact.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { serverPorts } from '../../servers/schema.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 export function renderFirewall(context: RenderContext): Pick<DesiredView, 'firewall'> {
   const { self, view, committed, document, hosts, live } = context;

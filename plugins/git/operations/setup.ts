@@ -3,7 +3,7 @@ import commands from '../commands.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
-import { invalid, refuse } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/base/errors.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';

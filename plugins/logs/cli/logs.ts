@@ -14,7 +14,7 @@ import type { Run } from '../../../daemon/sdk/commands.ts';
 import type { StoredLogLine } from '../answers.ts';
 import { searchFlags } from './flags.ts';
 import { Timers } from '../../timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const pollMs = 1_000;
 /** How far each poll looks back, because lines reach the log with a delay and the hosts' clocks differ. */

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
-import { defineState } from '../../shared/state.ts';
+import { defineState } from '../../../daemon/system/state.ts';
 
 const bootShape = z.object({
   kernelId: z.string(),

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import type { ContainerLogFile } from '../../docker/logs/log-files.ts';
-import type { Masker } from '../../shared/masker.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import type { Masker } from '../../../daemon/base/masker.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type { NewLine } from '../service.ts';
 import { lineBytesMax } from '../store/line.ts';
 import { gapLine, type Intake } from './intake.ts';

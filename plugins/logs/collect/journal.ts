@@ -3,7 +3,7 @@ import type { NewLine } from '../service.ts';
 import { Frames, levelOfPriority } from '../syslog/format.ts';
 import { gapLine, type Intake } from './intake.ts';
 import type { Timers } from '../../timers.ts';
-import { startProgram } from '../../shared/start-program.ts';
+import { startProgram } from '../../../daemon/system/start-program.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 
 export const journalKey = 'journal';

@@ -5,7 +5,7 @@
  */
 import { closeSync, fstatSync, openSync, read, statSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { unlessGone } from '../../shared/system-calls.ts';
+import { unlessGone } from '../../../daemon/base/system-calls.ts';
 
 /** Larger than any entry of the engine: 16 KiB, with each byte escaped. */
 const chunkBytes = 128 << 10;

@@ -3,7 +3,7 @@ import type { ZodType } from 'zod';
 import { when } from '../../../daemon/cli/layout.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';

@@ -1,9 +1,9 @@
 /** Answers read requests from the files on this host. There is no index: a search reads segments, newest first. */
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../../api.ts';
 import { Limiter } from '../../docker/queues.ts';
-import type { Masker } from '../../shared/masker.ts';
+import type { Masker } from '../../../daemon/base/masker.ts';
 import { allSeries, logLevels, type LogSeries } from '../service.ts';
 import { decodeLine, isForAdmins, timeMsMax, type StoredLine } from '../store/line.ts';
 import type { LogStore } from '../store/store.ts';

@@ -7,7 +7,7 @@ import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { constants as zlib, zstdCompress, zstdDecompress } from 'node:zlib';
-import { ensureDirectory, writeFileAtomic } from '../../shared/atomic-file.ts';
+import { ensureDirectory, writeFileAtomic } from '../../../daemon/system/atomic-file.ts';
 import { timeMsMax } from './line.ts';
 import { extractSuffix, hourlyLines, readExtract, writeExtract } from './hourly-extract.ts';
 

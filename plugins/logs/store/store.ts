@@ -13,7 +13,7 @@ import {
   namePattern,
 } from './segments.ts';
 import { SeriesWriter } from './writer.ts';
-import { ensureDirectory } from '../../shared/atomic-file.ts';
+import { ensureDirectory } from '../../../daemon/system/atomic-file.ts';
 import { z } from 'zod';
 
 export interface Retention {

@@ -3,14 +3,14 @@ import { z } from 'zod';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { replaceFile } from '../../shared/atomic-file.ts';
+import { replaceFile } from '../../../daemon/system/atomic-file.ts';
 import { gapLine, type Intake } from '../collect/intake.ts';
 import type { SyslogServer } from '../schema.ts';
 import { allSeries, type LogSeries } from '../service.ts';
 import { decodeLine, isForAdmins } from '../store/line.ts';
 import type { LogStore } from '../store/store.ts';
 import { formatSyslog } from './format.ts';
-import { defineState, readState } from '../../shared/state.ts';
+import { defineState, readState } from '../../../daemon/system/state.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { StatePlace } from '../../api.ts';
 

@@ -2,7 +2,7 @@
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import { recordTable, pairs, when, ago, listView } from '../../../daemon/cli/layout.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { formatDisk, formatPackageChange, machineFacts } from '../format.ts';
 import type {
   MachineList,

@@ -12,7 +12,7 @@ import {
 } from '../../shared/block-devices.ts';
 import { readValue } from '../../inventory/source.ts';
 import { readInterfaces } from '../../inventory/network.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { liveDir } from '../constants.ts';
 import { machineIdOf } from '../machine-id.ts';
 import type { Instruction, MachineReport, MachineApproval } from '../records.ts';

@@ -10,7 +10,7 @@ import type { SystemVersion } from '../records.ts';
 import { bootPort, liveDir } from '../constants.ts';
 import { runSlow } from '../../shared/run-slow.ts';
 import { Timers } from '../../timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 export interface LiveConfig {
   readonly clusterId: ClusterId;

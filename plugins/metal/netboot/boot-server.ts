@@ -6,7 +6,7 @@ import type { Exchange } from '../../../daemon/sdk/network.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import { openRootVolume } from '../../block/service.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import {
   type Admission,
   type KnownMachine,

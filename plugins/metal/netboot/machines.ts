@@ -13,7 +13,7 @@ import {
 import { approvalMs } from '../constants.ts';
 import { machineIdOf } from '../machine-id.ts';
 import type { MachineRow } from '../answers.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { count } from '../../../crdt/listed.ts';
 import { inventoryTopic, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 

@@ -8,10 +8,10 @@ import { metalRecords, type MetalFact, type SystemVersion } from '../records.ts'
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { PluginContext } from '../../api.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
-import { writeIfChanged, writeFileAtomic, readText } from '../../shared/atomic-file.ts';
+import { writeIfChanged, writeFileAtomic, readText } from '../../../daemon/system/atomic-file.ts';
 import { listenerOn } from '../../shared/port-owner.ts';
-import { reasonOf } from '../../shared/reason.ts';
-import { mustRunTool } from '../../shared/tools.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
+import { mustRunTool } from '../../../daemon/system/tools.ts';
 import { BootServer } from './boot-server.ts';
 import { admissionOf, provisionersOf, liveVersion, type ProvisionerPlace } from './machines.ts';
 import type { OtherServers, SegmentProbe } from '../answers.ts';
@@ -27,7 +27,7 @@ import { listenHttp } from '../file-server.ts';
 import { bootPort } from '../constants.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { sendSignal } from '../../shared/system-calls.ts';
+import { sendSignal } from '../../../daemon/base/system-calls.ts';
 
 const probeEveryMs = 300_000;
 

@@ -13,11 +13,11 @@ import {
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { invalid, refuse } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/base/errors.ts';
 import { readNetwork, formatIpv4 } from '../../../crdt/addresses/networks.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import {
   agentOf,
@@ -44,7 +44,7 @@ import { netbootError, subnetError, provisionerRole } from '../schema.ts';
 import { rangeSpan, subnetSpan, isInSpan } from '../schema/addresses.ts';
 import type { MetalAnswer, MachineList } from '../answers.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 type OpenParams = ParamsOf<(typeof commands)['hw open']>;
 

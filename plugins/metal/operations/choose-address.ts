@@ -6,7 +6,7 @@ import { type KnownMachine, type ProvisionerPlace, provisionersOf } from '../net
 import type { MachineApproval } from '../records.ts';
 import { isInSpan, rangeSpan, subnetSpan } from '../schema/addresses.ts';
 import { probeFrom } from './common.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 import { formatIpv4 } from '../../../crdt/addresses/networks.ts';
 
 export function provisionerOf(node: NodeApi, { sighting }: KnownMachine): ProvisionerPlace {

@@ -1,7 +1,7 @@
 /** Decides what a machine is installed on: one of its disks, or a volume. */
 import type commands from '../commands.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { findHost, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { planRootVolume, type RootVolumePlan } from '../../block/service.ts';

@@ -7,7 +7,7 @@ import type { PluginKey } from '../../api.ts';
 import type { MetalAgent } from '../agent.ts';
 import { callOf, onlyMatch, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { refuse, invalid } from '../../../daemon/errors.ts';
+import { refuse, invalid } from '../../../daemon/base/errors.ts';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import { objectToLeaves, commandSource } from '../../../crdt/kinds/object.ts';

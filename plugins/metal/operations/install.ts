@@ -4,7 +4,7 @@ import { chooseTarget, isDefaultDisk, type InstallParams, type Target } from './
 import { callOf, handle, until, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { createInvite } from '../../../daemon/sdk/trust.ts';
 import { unhex } from '../../../crdt/ids.ts';
 import { rolesToGive, unknownRoles } from '../../../daemon/sdk/apply.ts';

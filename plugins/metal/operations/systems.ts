@@ -6,7 +6,7 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { removalPuts } from '../../../daemon/sdk/apply.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';
 import { agentOf, creationPuts, findVersion, save } from './common.ts';
 import { metalFactOf, metalRecords, recordPut, versionName, metalTopic } from '../records.ts';
@@ -20,7 +20,7 @@ import {
   packageChanges,
 } from '../systems/mirror.ts';
 import type { MetalAnswer, MirrorRow } from '../answers.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 
 /** Older versions are removed when no host has them any more. */
 const versionsKept = 3;

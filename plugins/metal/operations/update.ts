@@ -31,7 +31,7 @@ import {
 import { latestSystemUpdate } from '../service.ts';
 import { systemStatus } from '../systems/status.ts';
 import type { MetalAnswer } from '../answers.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 
 type UpdateParams = ParamsOf<(typeof commands)['system update']>;
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { runSlow } from '../../shared/run-slow.ts';
 import type { SystemVersion } from '../records.ts';
 import { slotFiles, kernelOptions } from '../constants.ts';
-import { writeFileAtomic } from '../../shared/atomic-file.ts';
+import { writeFileAtomic } from '../../../daemon/system/atomic-file.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 
 export type SystemSlot = 'a' | 'b';

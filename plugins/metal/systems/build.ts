@@ -4,7 +4,7 @@ import { copyFile, mkdir, readdir, readFile, rm, stat, statfs, writeFile } from 
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { defaultConfig } from '../../../daemon/sdk/member.ts';
 import { type SystemDefinition, debianArchive } from '../schema.ts';
 import type { SystemVersion } from '../records.ts';
@@ -13,13 +13,13 @@ import { installedPackages, readPackages } from './mirror.ts';
 import { scriptPath } from '../scripts/run.ts';
 import { mirrorPort } from '../../../crdt/privileges/containers.ts';
 import { hasSystemd } from '../../shared/unit.ts';
-import { runTool } from '../../shared/tools.ts';
-import { canInstall } from '../../shared/install-package.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
+import { canInstall } from '../../../daemon/system/install-package.ts';
 import { requireProgram } from '../../shared/installation.ts';
-import { packageManager } from '../../shared/packages.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { packageManager } from '../../../daemon/system/packages.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { startProgram } from '../../shared/start-program.ts';
+import { startProgram } from '../../../daemon/system/start-program.ts';
 
 type BuildContext = Pick<OperationContext, 'blobs' | 'progress' | 'signal'>;
 

@@ -10,7 +10,7 @@ import { type SystemVersion, metalShape } from '../records.ts';
 import type { SystemChanges } from '../answers.ts';
 import { packageChanges, readPackages } from './mirror.ts';
 import { keptPaths } from './contents.ts';
-import { readState } from '../../shared/state.ts';
+import { readState } from '../../../daemon/system/state.ts';
 
 const overlayType = 0x79_4c_76_30;
 /** What the system itself, or the packages that are listed separately, write. */

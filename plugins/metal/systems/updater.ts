@@ -1,6 +1,6 @@
 /** Carries out this host's part of an update. Every step is saved, and is safe to repeat after a power cut. */
 import { z } from 'zod';
-import { asClusterError } from '../../../daemon/errors.ts';
+import { asClusterError } from '../../../daemon/base/errors.ts';
 import type { Clock, NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { Partitions } from './partitions.ts';
@@ -8,9 +8,9 @@ import type { Readiness } from './readiness.ts';
 import { type SystemUpdate, type UpdateStep, metalShape } from '../records.ts';
 import { activeUpdate, hostAhead, isUpdating, hasFailed, systemStatus } from './status.ts';
 import { slotFiles } from '../constants.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { baselineShape } from '../../upgrade/service.ts';
-import { type StateFile, defineState } from '../../shared/state.ts';
+import { type StateFile, defineState } from '../../../daemon/system/state.ts';
 
 /** The partition on trial, the boot that started the trial, and the host's condition at that time. */
 const trialShape = z.object({

@@ -10,7 +10,7 @@ import {
   Problem,
   Table,
 } from '../../../daemon/sdk/ui-parts.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type { SystemList } from '../answers.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { Signal } from '@preact/signals';

@@ -1,6 +1,6 @@
 /** Removes outdated connections from the kernel's connection tracking. */
 import { readdir, readFile, readlink } from 'node:fs/promises';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 interface Client {
   readonly address: string;

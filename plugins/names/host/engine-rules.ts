@@ -3,7 +3,7 @@
  * them, so Trellis adds equivalent rules for the networks of Compose projects: bridged traffic passes through FORWARD,
  * where a drop policy would disconnect a project's containers from each other.
  */
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import type { Bridge } from './rule-inputs.ts';
 import { conflict } from '../../shared/network-rules.ts';
 

@@ -13,11 +13,11 @@ import { withoutConflicts, ReservedPorts, type PortBinding } from './reserved-po
 import { contains } from './host-network.ts';
 import { ownerOf, type PortOwner } from '../../shared/port-owner.ts';
 import type { Bridge, OpenPort } from './rule-inputs.ts';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import { itemOf } from './usable-routes.ts';
 import { conflict, hasNetAdmin } from '../../shared/network-rules.ts';
 import type { FixedPort, PortForwarding } from '../../routes-api.ts';
-import { isWritable } from '../../shared/system-calls.ts';
+import { isWritable } from '../../../daemon/base/system-calls.ts';
 
 export interface PortContext {
   readonly hostName: string;

@@ -37,12 +37,12 @@ import {
   type UsableRoute,
   type OtherPorts,
 } from './usable-routes.ts';
-import { writeIfChanged } from '../../shared/atomic-file.ts';
-import type { StateFile } from '../../shared/state.ts';
+import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
+import type { StateFile } from '../../../daemon/system/state.ts';
 import type { NamesState } from './state.ts';
 import type { RoutePort } from '../../routes-api.ts';
-import { runTool } from '../../shared/tools.ts';
-import { readTextOrEmpty } from '../../shared/system-calls.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
+import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
 
 export interface Found {
   readonly routes: readonly UsableRoute[];

@@ -1,11 +1,11 @@
 /** Reads this host's interfaces and sockets for the names plugin, and makes the few network changes that it needs. */
 import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
-import { mustRunTool, runTool } from '../../shared/tools.ts';
+import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import { isLinkLocal } from './usable-routes.ts';
-import { readText } from '../../shared/atomic-file.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
 import { readNetwork, octetsOf } from '../../../crdt/addresses/networks.ts';
-import { readTextOrEmpty, orNull } from '../../shared/system-calls.ts';
+import { readTextOrEmpty, orNull } from '../../../daemon/base/system-calls.ts';
 import { listeningSockets } from '../../shared/port-owner.ts';
 
 export interface Interface {

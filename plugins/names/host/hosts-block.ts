@@ -8,10 +8,10 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { DesiredView } from '../../api.ts';
 import { constants, existsSync } from 'node:fs';
 import { chown, open, readFile, realpath, stat } from 'node:fs/promises';
-import { selinuxDir } from '../../shared/selinux.ts';
-import { runTool } from '../../shared/tools.ts';
-import { writeDurably } from '../../shared/atomic-file.ts';
-import { orNull, isCode } from '../../shared/system-calls.ts';
+import { selinuxDir } from '../../../daemon/system/selinux.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
+import { writeDurably } from '../../../daemon/system/atomic-file.ts';
+import { orNull, isCode } from '../../../daemon/base/system-calls.ts';
 
 /** The maximum number of names. A longer file would slow down every lookup on the host. */
 const namesMax = 5_000;

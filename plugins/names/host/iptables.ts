@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { PluginError } from '../../api.ts';
 import { restoreText, type Chains, type Jump, type RuleSet } from './rules.ts';
-import { mustRunTool } from '../../shared/tools.ts';
+import { mustRunTool } from '../../../daemon/system/tools.ts';
 import { hasEngineJump } from './engine-rules.ts';
 
 /** Fingerprints of the applied rules, which persist across daemon restarts. */

@@ -8,7 +8,7 @@ import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import type { DesiredView, ItemFailure, PluginContext } from '../../api.ts';
 import { conflict } from '../../shared/network-rules.ts';
 import { listeningSockets } from '../../shared/port-owner.ts';
-import { readTextOrEmpty } from '../../shared/system-calls.ts';
+import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
 import { ipv6ListenersOf, parseIpv6Addresses, portKeyOf } from './ipv6-listeners.ts';
 import type { Ipv6Listener } from './ipv6-listeners.ts';
 import { proxyName, ProxyUnit } from './proxy-unit.ts';

@@ -5,7 +5,7 @@
  */
 import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
 import { isIpv4, isLoopback } from './usable-routes.ts';
-import { readText } from '../../shared/atomic-file.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
 
 export interface NameServers {
   /**

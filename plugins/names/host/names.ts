@@ -58,11 +58,11 @@ import {
   otherPortsOf,
 } from './usable-routes.ts';
 import { entryPointsOf, type EntryPoint } from './entry-points.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { namesState, type NamesState } from './state.ts';
 import { leadsOf } from './balance.ts';
-import { runTool } from '../../shared/tools.ts';
-import { StateFile } from '../../shared/state.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
+import { StateFile } from '../../../daemon/system/state.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import type { PortForwarding } from '../../routes-api.ts';
 

@@ -1,10 +1,10 @@
 /** Runs one docker-proxy per IPv6 listener in a unit that does not depend on the daemon. See ADR 53. */
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeIfChanged } from '../../shared/atomic-file.ts';
-import { programPath } from '../../shared/install-package.ts';
-import { keepDomainLine } from '../../shared/selinux.ts';
-import { orNull, readTextOrEmpty } from '../../shared/system-calls.ts';
+import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
+import { programPath } from '../../../daemon/system/install-package.ts';
+import { keepDomainLine } from '../../../daemon/system/selinux.ts';
+import { orNull, readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
 import { Unit, type UnitDirs } from '../../shared/unit.ts';
 import type { Timers } from '../../timers.ts';
 import type { Ipv6Listener } from './ipv6-listeners.ts';

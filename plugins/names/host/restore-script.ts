@@ -3,7 +3,7 @@
  * restart automatically with the same addresses, so the last rules are still correct for local instances. Other hosts
  * are only used for services that do not run here, because this host may be isolated. No side effects.
  */
-import { keepDomainLine } from '../../shared/selinux.ts';
+import { keepDomainLine } from '../../../daemon/system/selinux.ts';
 import type { RuleSet } from './rules.ts';
 
 export const restoreScriptName = 'restore.sh';

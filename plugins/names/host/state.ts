@@ -1,6 +1,6 @@
 /** The names plugin's state across restarts. */
 import { z } from 'zod';
-import { defineState } from '../../shared/state.ts';
+import { defineState } from '../../../daemon/system/state.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
 
 const texts = z.array(z.string()).default([]);

@@ -6,11 +6,11 @@ import { x25519 } from '@noble/curves/ed25519.js';
 import { tunnelInterfaceOf, tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 import { endpointAddress } from '../../../crdt/facts/tunnel-fact.ts';
 import type { PluginContext } from '../../api.ts';
-import { writeIfChanged } from '../../shared/atomic-file.ts';
+import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { Installation } from '../../shared/installation.ts';
-import { mustRunTool, runTool } from '../../shared/tools.ts';
-import { readTextOrEmpty } from '../../shared/system-calls.ts';
+import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
+import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
 import { Unit, type UnitDirs } from '../../shared/unit.ts';
 import {
   keepaliveSeconds,

@@ -1,6 +1,6 @@
 /** Finds the networks of a host that the private network must not overlap. */
 import { aliasNetwork, overlaps, prefixLengthOf } from '../../../crdt/addresses/tunnel-address.ts';
-import { mustRunTool } from '../../shared/tools.ts';
+import { mustRunTool } from '../../../daemon/system/tools.ts';
 
 /** Marks the routes of the private network. */
 export const routeProtocol = 214;

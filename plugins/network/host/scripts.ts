@@ -2,7 +2,7 @@
 import type { Peer } from '../mesh.ts';
 import { aliasBlockOf, probePort, tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 import { zoneScript } from '../../shared/firewalld-zone.ts';
-import { keepDomainLine } from '../../shared/selinux.ts';
+import { keepDomainLine } from '../../../daemon/system/selinux.ts';
 import { routeProtocol } from './routes.ts';
 
 export interface TunnelConfig {

@@ -3,7 +3,7 @@ import { isPrivateAddress, publicAddressesOf } from '../../../crdt/addresses/pub
 import { freeNumber, isInRange } from '../../../crdt/addresses/numbers.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { autoPort } from '../../../crdt/kinds/ports.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { membersOf } from '../mesh.ts';
 import { formatPortRange } from '../schema.ts';

@@ -2,7 +2,7 @@
 import { encryptionStages, type EncryptionStage } from '../../../crdt/facts/tunnel-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { settingPointer } from '../../../crdt/plugin-schema.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { askHosts, callOf, until, waitAtMost } from '../../../daemon/sdk/operations.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';

@@ -4,7 +4,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { reaches } from '../../../crdt/facts/tunnel-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { bad, good, type NamedCheck } from '../../../daemon/sdk/health.ts';
-import type { Symptom } from '../../../daemon/health/problem.ts';
+import type { Symptom } from '../../../daemon/base/problem.ts';
 import type { HostPair, NetworkAnswer } from '../../../daemon/sdk/answers.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { pathMtu } from '../host/probe.ts';

@@ -2,7 +2,7 @@
 import { decodeFile } from '../../../crdt/file/file-text.ts';
 import { callOperation, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { urlExamples, type ChannelType } from '../schema/channel-types.ts';
 
 export async function run(run: Run): Promise<number> {

@@ -1,7 +1,7 @@
 /** Writes and reads changes as files. Each field is on a line of its own, which suits version control. */
 import { z } from 'zod';
 import { FileErrors, parseTree } from '../../../crdt/file/file-tree.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { fileError } from '../../../daemon/sdk/apply.ts';
 import { changeFromJson, changeSchema, includesMax, type Change } from './change.ts';
 import { toPlain } from '../../../crdt/compose/nodes.ts';

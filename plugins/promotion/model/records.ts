@@ -5,7 +5,7 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { z } from 'zod';
 import { pointerOf, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import {
   changeFromJson,
   changeSchema,
@@ -16,7 +16,7 @@ import {
   type Change,
 } from './change.ts';
 import { sorted } from './fields.ts';
-import { unlessFailing } from '../../shared/system-calls.ts';
+import { unlessFailing } from '../../../daemon/base/system-calls.ts';
 
 const recordBytesMax = 8 << 20;
 

@@ -1,5 +1,5 @@
 /** `trellis change ls`, `show`, `publish` and `rm`. */
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editDocument } from '../../../daemon/sdk/edits.ts';
 import {

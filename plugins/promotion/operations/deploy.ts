@@ -2,7 +2,7 @@
 import { equalLeaves, promotionSource, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { applyParsed, parse } from '../../../daemon/sdk/apply.ts';
 import { objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
 import { type ParamsOf, notFound } from '../../../daemon/sdk/operations.ts';

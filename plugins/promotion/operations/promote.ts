@@ -2,7 +2,7 @@
 import { equalLeaves, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { HostTools, ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';

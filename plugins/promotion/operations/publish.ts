@@ -1,5 +1,5 @@
 /** Turns unpublished fields into a change, and records it in their environment. */
-import { invalid, refuse } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editDocument } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';

@@ -2,7 +2,7 @@
 import { tableOf } from '../../../crdt/kinds/kinds.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { asClusterError, invalid } from '../../../daemon/errors.ts';
+import { asClusterError, invalid } from '../../../daemon/base/errors.ts';
 import type { Question } from '../answers.ts';
 import { formatValue } from '../format.ts';
 import { fieldRow } from '../model/display.ts';

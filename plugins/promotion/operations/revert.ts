@@ -1,7 +1,7 @@
 /** `trellis change revert`: merges the opposite of a change. */
 import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer } from '../answers.ts';
 import { imagePathOf, renamed, where, type Fields, type Transition } from '../model/fields.ts';

@@ -1,7 +1,7 @@
 /** Resolves the names that `promote` and `change publish` take to published changes and unpublished fields. */
 import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { idPrefixCharsMin, notFound } from '../../../daemon/sdk/operations.ts';
 import {

@@ -1,7 +1,7 @@
 /** Applies an environment's rules to every edit that is not a promotion, and records labels and drafts. */
 import { equalLeaves, type Edit } from '../../../crdt/document/leaves.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, refuse, invalid } from '../../../daemon/base/errors.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/sdk/edits.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';

@@ -3,7 +3,7 @@ import { equalLeaves, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { hex, unhex } from '../../../crdt/ids.ts';
 import { count, firstOf, withMore } from '../../../crdt/listed.ts';
 import { systemCrypto } from '../../../daemon/sdk/codes.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { previousName, previousOf } from '../chain.ts';

@@ -2,7 +2,7 @@
 import { callOperation, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 import { readNamed } from '../../../daemon/sdk/cli-files.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
 import { cleanValue } from '../clean-value.ts';
 import { assertValueSize } from '../input.ts';
 

@@ -3,7 +3,7 @@ import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { shortVersion, type Secret } from '../../../crdt/files/secrets.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { findHost } from '../../../daemon/sdk/operations.ts';
 import { envDoc, nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';

@@ -5,7 +5,7 @@ import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { secretBytesMax, type Secret } from '../../../crdt/files/secrets.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import { startGuardAdvice } from '../../../daemon/sdk/health.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { withheldReason } from '../../reboots/service.ts';

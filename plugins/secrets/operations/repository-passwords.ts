@@ -4,7 +4,7 @@
  */
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { envDoc, nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/sdk/edits.ts';

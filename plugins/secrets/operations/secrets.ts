@@ -5,7 +5,7 @@ import { secretsInTexts } from '../../../crdt/file/templates.ts';
 import { secretNameError, type Secret, signOnSecretPrefix } from '../../../crdt/files/secrets.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, invalid, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {
   authorsOf,

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { isRegistrySecret, parseRegistryLogin } from '../../../crdt/containers/registries.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { Masker } from '../../shared/masker.ts';
+import { Masker } from '../../../daemon/base/masker.ts';
 import type { Entry } from './entry.ts';
 import type { Memory } from './memory.ts';
 import { entriesFor } from './needs.ts';

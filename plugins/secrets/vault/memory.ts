@@ -5,10 +5,10 @@
 import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statfsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { decode, encode } from '../../../crdt/codec.ts';
-import { mountProblem } from '../../shared/container.ts';
-import { runTool } from '../../shared/tools.ts';
+import { mountProblem } from '../../../daemon/system/container.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import { entrySchema, type Entry } from './entry.ts';
-import { replaceFileSync } from '../../shared/atomic-file.ts';
+import { replaceFileSync } from '../../../daemon/system/atomic-file.ts';
 
 const ramfsType = 0x858458f6;
 const tmpfsType = 0x01021994;

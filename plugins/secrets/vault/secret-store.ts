@@ -6,7 +6,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { equalBytes } from '../../../crdt/codec.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
-import { reasonOf, ClusterError } from '../../../daemon/errors.ts';
+import { reasonOf, ClusterError } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { PluginKey } from '../../api.ts';

@@ -7,7 +7,7 @@ import type { BootCopies } from './boot-copies.ts';
 import { entryIdOf, isText } from './entry.ts';
 import type { Memory } from './memory.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import type { Masker } from '../../shared/masker.ts';
+import type { Masker } from '../../../daemon/base/masker.ts';
 import { registrySecretOf } from '../credentials.ts';
 import { MaskedValues } from './masked-values.ts';
 import { entriesFor } from './needs.ts';

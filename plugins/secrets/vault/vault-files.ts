@@ -8,11 +8,11 @@ import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { decode, encode } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
-import { writeFileAtomic } from '../../shared/atomic-file.ts';
+import { writeFileAtomic } from '../../../daemon/system/atomic-file.ts';
 import { entrySchema, inBatches, type Entry } from './entry.ts';
 import { filesIn } from './memory.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
-import { defineState, readState, transientCodes } from '../../shared/state.ts';
+import { defineState, readState, transientCodes } from '../../../daemon/system/state.ts';
 import type { StatePlace } from '../../api.ts';
 
 const fileBytesMax = 2 << 20;

@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readText, writeIfChanged } from '../../shared/atomic-file.ts';
+import { readText, writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { mustRunTool, runTool } from '../../shared/tools.ts';
+import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 
 interface DropIn {
   readonly path: string;

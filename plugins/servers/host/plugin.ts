@@ -9,13 +9,13 @@ import type {
   ReconcileOutcome,
   RunningPlugin,
 } from '../../api.ts';
-import { writeIfChanged } from '../../shared/atomic-file.ts';
+import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { hostError, hostFailure } from '../../shared/host-error.ts';
-import { programPath } from '../../shared/install-package.ts';
+import { programPath } from '../../../daemon/system/install-package.ts';
 import { interfaceAddresses } from '../../shared/interfaces.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
 import { listenerOn } from '../../shared/port-owner.ts';
-import { mustRunTool } from '../../shared/tools.ts';
+import { mustRunTool } from '../../../daemon/system/tools.ts';
 import { serverKinds, type ServerKind } from '../schema.ts';
 import { serversTopic, type DesiredServer, type ServerStatus } from '../schema/status.ts';
 import { isInUse, useDns, useTime } from './clients.ts';

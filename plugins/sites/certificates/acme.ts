@@ -11,12 +11,12 @@ import { Agent } from 'node:https';
 import { getCACertificates } from 'node:tls';
 import acme from 'acme-client';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import { loadX509 } from '../../../daemon/sdk/trust.ts';
 import type { DnsSolver } from './dns-hook.ts';
 import { OrderError, AuthorityError } from './order-error.ts';
 import type { Timers } from '../../timers.ts';
-import { oneAtATime } from '../../shared/one-at-a-time.ts';
+import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 
 export interface Order {
   readonly directory: string;

@@ -3,7 +3,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { certificateName, isOrdered } from '../schema/certificate-id.ts';
 import type { SiteSettings } from '../schema/site.ts';
-import type { Symptom } from '../../../daemon/health/problem.ts';
+import type { Symptom } from '../../../daemon/base/problem.ts';
 import { alertAtMs, expiryAlertMs } from './schedule.ts';
 import { matchesSettings, type CertificateStatus } from './status.ts';
 

@@ -4,8 +4,8 @@
  */
 import { certificatesTopic } from '../schema/certificates-fact.ts';
 import { certificateId } from '../schema/certificate-id.ts';
-import type { Symptom } from '../../../daemon/health/problem.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import type { Symptom } from '../../../daemon/base/problem.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import { CertificateSync } from './sync.ts';
 import { serveKeys } from './exchange.ts';
 import { checkDomain } from './domain-check.ts';

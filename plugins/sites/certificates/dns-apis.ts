@@ -4,7 +4,7 @@
  */
 import { domainToUnicode } from 'node:url';
 import { z } from 'zod';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import type { Timers } from '../../timers.ts';
 import type { ApiCredentials } from './dns-credentials.ts';
 import { parentDomains, type DnsRecord } from './dns-hook.ts';

@@ -1,10 +1,10 @@
 /** Answers DNS challenges through a built-in provider. This module is loaded only when needed. */
 import { Resolver } from 'node:dns/promises';
 import { z } from 'zod';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import { requireProgram } from '../../shared/installation.ts';
-import { Masker } from '../../shared/masker.ts';
-import { runTool } from '../../shared/tools.ts';
+import { Masker } from '../../../daemon/base/masker.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import type { Timers } from '../../timers.ts';
 import { changeByApi, ttlSeconds, type RecordChange } from './dns-apis.ts';
 import type { DnsCredentials, TsigCredentials } from './dns-credentials.ts';

@@ -10,7 +10,7 @@ import { certificateName, isOrdered } from '../schema/certificate-id.ts';
 import { isAddressName, isWildcard } from '../../../crdt/addresses/site-name.ts';
 import { letsEncrypt } from '../schema/site-settings.ts';
 import type { SiteSettings } from '../schema/site.ts';
-import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { jobLeaseOf, type Hold, type WithLease } from '../../../daemon/sdk/leases.ts';
 import type { Clock, NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { newAccount } from './account.ts';

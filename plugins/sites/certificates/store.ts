@@ -12,12 +12,12 @@ import {
   type OrderAttempt,
 } from '../schema/certificates-fact.ts';
 import { certificateName, isCertificateId, isOrdered } from '../schema/certificate-id.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 import { writeSecretFile } from '../../../daemon/sdk/store.ts';
 import { parseAccount, type Account } from './account.ts';
 import { covers, readCertificate, type SiteCertificate } from './pem.ts';
-import { defineState, readState } from '../../shared/state.ts';
-import { readTextOrEmpty } from '../../shared/system-calls.ts';
+import { defineState, readState } from '../../../daemon/system/state.ts';
+import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
 
 export interface HeldCertificate extends SiteCertificate, Pick<Claim, 'id' | 'origin'> {}
 

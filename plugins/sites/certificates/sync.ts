@@ -5,7 +5,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { isOrdered } from '../schema/certificate-id.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 import type { Log } from '../../../daemon/sdk/cluster.ts';
 import { isBetterAccount } from './account.ts';
 import { accountId, askedMax, fetchKeys, type KeyStreams } from './exchange.ts';

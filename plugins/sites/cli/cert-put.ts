@@ -1,6 +1,6 @@
 /** Implements `trellis cert put`. The CLI reads the files itself, so a private key never appears on the command line. */
 import { readFile, stat } from 'node:fs/promises';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import { callOperation, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 

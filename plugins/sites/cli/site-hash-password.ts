@@ -2,7 +2,7 @@
  * Implements `trellis site hash-password`. The password comes from a prompt or standard input, so it never appears on
  * the command line.
  */
-import { invalid } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/base/errors.ts';
 import { callOperation, show, type Terminal } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 

@@ -3,7 +3,7 @@
  * a new set of configuration files and reloads haproxy.
  */
 import type { PluginContext } from '../../api.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { ConfigValidator, type Draft, type BalancerInput } from './config-validator.ts';
 import type { Control, Running } from './control.ts';
 import { parseFingerprint } from './draft.ts';

@@ -6,7 +6,7 @@
 import { hash } from 'node:crypto';
 import { mkdir, open, readFile, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import { files } from './labels.ts';
 
 /** File contents by path, relative to the generation's directory. */

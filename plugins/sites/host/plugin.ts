@@ -3,7 +3,7 @@
  *
  * On a host without sites, the plugin runs no haproxy and publishes no status.
  */
-import { unlessBug } from '../../shared/system-calls.ts';
+import { unlessBug } from '../../../daemon/base/system-calls.ts';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ import type {
 import type { DesiredBalancer } from '../schema/desired.ts';
 import { isHere } from '../../shared/addresses.ts';
 import { listenerOn } from '../../shared/port-owner.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { type Draft, type BalancerInput, tryOut, type Trial } from './config-validator.ts';
 import { AdoptedHaproxy, readAdopted, isStartedWith } from './adopted-haproxy.ts';
 import { chrootedLogSocket, fileStamp, socketDirectories } from './adopted-files.ts';

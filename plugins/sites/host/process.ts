@@ -1,8 +1,8 @@
 /** Detects the haproxy binary, and manages its process. */
 import { existsSync } from 'node:fs';
 import { mkdir, rm, stat, readFile } from 'node:fs/promises';
-import { writeIfChanged } from '../../shared/atomic-file.ts';
-import { mustRunTool, runTool } from '../../shared/tools.ts';
+import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
+import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import { Unit, type UnitDirs, type UnitSpec } from '../../shared/unit.ts';
 import { findProgram, programStamp } from '../../shared/find-program.ts';
 import { checkVersion } from '../../shared/installation.ts';

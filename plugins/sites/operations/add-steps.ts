@@ -6,7 +6,7 @@ import { certificateId } from '../schema/certificate-id.ts';
 import { domainsOf, listenPorts, type ResolvedSite } from '../schema/resolve.ts';
 import { letsEncrypt } from '../schema/site-settings.ts';
 import { certificateStatuses } from '../certificates/status.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';
 import type { PlanAnswer } from '../../../daemon/sdk/answers.ts';

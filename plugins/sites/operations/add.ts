@@ -6,7 +6,7 @@ import { stringify } from 'yaml';
 import { z } from 'zod';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { resolveSites, balancersOf } from '../schema/resolve.ts';
-import { ClusterError, asClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, asClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { handle, type ParamsOf, waitAtMost } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
 import { apply, compare, parse, parseOriginalText, wasApplied } from '../../../daemon/sdk/apply.ts';
@@ -20,7 +20,7 @@ import { portsToTake, unpublishPuts } from './port-takeover.ts';
 import type { SiteAddAnswer, SiteRow } from './site-answers.ts';
 import { siteStatuses, siteName } from './site-rows.ts';
 import { waitForSites } from './wait-for-sites.ts';
-import { definedFields } from '../../shared/defined.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 const params = {
   port: z.union([z.string().min(1).max(500), z.int().transform(String)]).optional(),

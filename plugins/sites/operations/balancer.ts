@@ -11,7 +11,7 @@ import { isSiteName } from '../../../crdt/addresses/site-name.ts';
 import { adoptedPointer, programPathPattern } from '../schema/site-settings.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
 import { defaultConfigFile } from '../host/adopted-haproxy.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { desiredSite } from '../plan/render-balancer.ts';
 import {

@@ -7,7 +7,7 @@ import { certificatePointer } from '../schema/site-settings.ts';
 import { covers, readCertificate, type SiteCertificate } from '../certificates/pem.ts';
 import { needsOf } from '../certificates/status.ts';
 import { formatUtcMinute } from '../certificates/alerts.ts';
-import { invalid, refuse } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/base/errors.ts';
 import {
   callOf,
   handle,

@@ -7,7 +7,7 @@ import { balancerRole } from '../schema/resolve.ts';
 import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type commands from '../commands.ts';
 import type { ImageHints } from '../../container-runtime.ts';
-import { ClusterError, asClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, asClusterError } from '../../../daemon/base/errors.ts';
 import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 import { firstRoleName } from '../../../daemon/sdk/edits.ts';
 import { pushImage } from '../../../daemon/sdk/images.ts';

@@ -11,7 +11,7 @@ import { poolKey, authPoolKey } from '../plan/render-balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
 import type { Site } from '../schema/site.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
 
 export interface BalancerReport {
   readonly host: HostView;

@@ -6,7 +6,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 import { covers } from '../certificates/pem.ts';
 import { certificateStatuses } from '../certificates/status.ts';
 import { shownNamesMax } from '../certificates/store.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { portClashes } from '../plan/site-warnings.ts';
 import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';

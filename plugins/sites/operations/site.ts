@@ -4,7 +4,7 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import { userOf } from '../schema/basic-auth.ts';
 import { certificateId } from '../schema/certificate-id.ts';
 import { domainsOf, timeoutMsOf } from '../schema/resolve.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 import { poolKey } from '../plan/render-balancer.ts';
 import { askHosts, callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { wasApplied } from '../../../daemon/sdk/apply.ts';

@@ -1,5 +1,5 @@
 /** Waits until the load balancers serve a site, and fails as soon as one of them reports that it cannot. */
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { reportStep, until } from '../../../daemon/sdk/operations.ts';
 import { siteStatuses, type SiteHostStatus } from './site-rows.ts';

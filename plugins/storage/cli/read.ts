@@ -2,7 +2,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { type Params, usageError } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { FileChunk } from '../operations/storage-answers.ts';
 import type { CallParams } from '../../../daemon/sdk/operations.ts';
 import { extract, withProgress } from '../../../daemon/sdk/cli-files.ts';

@@ -1,5 +1,5 @@
 /** Formats the output of the `storage` commands. */
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type {
   ConvertAnswer,
   StorageMoveAnswer,

@@ -10,7 +10,7 @@ import { Subvolumes } from './btrfs/subvolumes.ts';
 import { processUsing } from '../../shared/disks.ts';
 import type { StorageParts } from './replicator.ts';
 import { assertFreeSpace } from './disk-space.ts';
-import { bytesIn } from '../../shared/disk-usage.ts';
+import { bytesIn } from '../../../daemon/system/disk-usage.ts';
 
 /** The name under which the files from before the conversion are quarantined. */
 const asideName = 'before-convert';

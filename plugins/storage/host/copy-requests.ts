@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DesiredStorage } from '../../api.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { CopyError } from './copy-error.ts';
 import type { ManagedStorage } from './managed.ts';
 import type { StorageStream } from './ports.ts';

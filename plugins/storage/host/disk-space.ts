@@ -2,10 +2,10 @@
  * Checks the free disk space next to a storage. Replicas share a file system with other data, so a transfer is aborted
  * before the disk fills up, and its partial data is removed.
  */
-import { diskSpaceAt } from '../../shared/disk-usage.ts';
+import { diskSpaceAt } from '../../../daemon/system/disk-usage.ts';
 import { CopyError } from './copy-error.ts';
 import { workDirectory } from './files.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type { Timers } from '../../timers.ts';
 
 /** How often free space is checked during a transfer. A fast disk writes a few hundred megabytes in this time. */

@@ -3,7 +3,7 @@ import { chown, mkdir, opendir, readFile, rename, rmdir, stat } from 'node:fs/pr
 import { basename, dirname, join } from 'node:path';
 import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
 import type { PathContents } from '../../storage-api.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 const entriesMax = 1_000;
 

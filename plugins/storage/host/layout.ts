@@ -27,7 +27,7 @@ import {
   removeBareDirectories,
   workDirectory,
 } from './files.ts';
-import { oneAtATime } from '../../shared/one-at-a-time.ts';
+import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';
 import { scanTree } from './rsync/scan.ts';
@@ -43,8 +43,8 @@ import {
 } from './state.ts';
 import { existsSync } from 'node:fs';
 import { jsonOrNull } from '../../../crdt/json.ts';
-import { reasonOf } from '../../shared/reason.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 export interface Lost {
   readonly elsewhere: number;

@@ -12,14 +12,14 @@ import type {
 } from '../../../crdt/facts/storage-fact.ts';
 import { replicatedName } from '../../../crdt/storage-path.ts';
 import type { DesiredInstance, DesiredStorage, PluginContext } from '../../api.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { withView, type StorageView } from './backup-view.ts';
 import { ImageRecord, type PlannedImages } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { snapshotId } from './btrfs/snapshots.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { CopyError, notActive } from './copy-error.ts';
-import { oneAtATime } from '../../shared/one-at-a-time.ts';
+import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 import { findQuarantinedCopy, lookAtQuarantine, promoteWith } from './forced-start.ts';
 import { StandbyDisk } from './disk-space.ts';
 import { Layout } from './layout.ts';

@@ -7,7 +7,7 @@ import { basename, dirname, join } from 'node:path';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { pathsOverlap, storagePathProblem } from '../../../crdt/storage-path.ts';
 import type { DesiredStorage, PluginContext } from '../../api.ts';
-import { bytesIn } from '../../shared/disk-usage.ts';
+import { bytesIn } from '../../../daemon/system/disk-usage.ts';
 import { syncFileSystem } from './btrfs/commands.ts';
 import { copyFirstPass, copyVerified } from './btrfs/import.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
@@ -18,7 +18,7 @@ import { removeIfEmpty, workDirectory } from './files.ts';
 import { Layout } from './layout.ts';
 import type { MovedFiles, MoveOptions } from './running-storage.ts';
 import type { PathRegistry } from './path-registry.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 export interface Move {
   readonly id: string;

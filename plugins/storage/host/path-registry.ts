@@ -5,13 +5,13 @@
  * primary's host is gone.
  */
 import type { Disk } from '../../shared/disks.ts';
-import { writeDurably } from '../../shared/atomic-file.ts';
+import { writeDurably } from '../../../daemon/system/atomic-file.ts';
 import { Layout } from './layout.ts';
 import { z } from 'zod';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Parsed } from '../../../crdt/shapes.ts';
-import { defineState, readState } from '../../shared/state.ts';
+import { defineState, readState } from '../../../daemon/system/state.ts';
 import type { StatePlace } from '../../api.ts';
 import type { Leftover, StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { primaryIncludes } from '../includes-version.ts';

@@ -24,7 +24,7 @@ import { SnapshotSupport } from './btrfs/support.ts';
 import { failureOf, partsOf, StoragePaths } from './storage-paths.ts';
 import { copyRequestHandler } from './copy-requests.ts';
 import { ReplicationScheduler } from './replication-scheduler.ts';
-import { oneAtATime } from '../../shared/one-at-a-time.ts';
+import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 import { Layout } from './layout.ts';
 import { ManagedStorage } from './managed.ts';
 import { Mover } from './move.ts';
@@ -35,7 +35,7 @@ import { writeRelay } from './rsync/copy.ts';
 import type { MovedFiles, MoveOptions, RunningStorage } from './running-storage.ts';
 import { pollIntervalMs, StorageStatus } from './storage-status.ts';
 import type { VerifyOptions, VerifyOutcome } from './verify/verifier.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import {
   storageDriver,
   type BackingDiskState,

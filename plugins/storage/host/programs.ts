@@ -1,9 +1,9 @@
 /** Checks and starts the programs that read or copy a storage's files. */
-import { startProgram } from '../../shared/start-program.ts';
+import { startProgram } from '../../../daemon/system/start-program.ts';
 import type { ItemFailure, PluginError } from '../../api.ts';
 import { findProgram } from '../../shared/find-program.ts';
 import { checkVersion } from '../../shared/installation.ts';
-import { toolMissing } from '../../shared/tools.ts';
+import { toolMissing } from '../../../daemon/system/tools.ts';
 
 /** The exit codes that a shell reports for a missing and for a killed program. */
 export const [missingExit, killedExit] = [127, 137];

@@ -10,7 +10,7 @@ import { deleteSubvolumes } from './btrfs/commands.ts';
 import { Pool } from './btrfs/pool.ts';
 import { hasEntries, exists, removeIfEmpty } from './files.ts';
 import { isIn } from './state.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 const prefix = 'aside-';
 

@@ -3,8 +3,8 @@ import { constants, type Stats } from 'node:fs';
 import { lstat, open, opendir, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { FileEntry } from '../operations/storage-answers.ts';
-import { startProgram } from '../../shared/start-program.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { startProgram } from '../../../daemon/system/start-program.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 const entriesMax = 10_000;
 const errorCharsMax = 500;

@@ -1,5 +1,5 @@
 /** Deletes quarantined replicas once this host has a new replica that includes all their data. */
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import type { StorageParts } from './replicator.ts';
 
 /** Deletes the replica from the previous replication method. */

@@ -5,7 +5,7 @@
  */
 import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 /** The creation time of each directory in units of `stepNs`, by its path within the storage. '' is the storage itself. */
 export type Roots = Readonly<Record<string, string>>;

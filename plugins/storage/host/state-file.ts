@@ -5,9 +5,9 @@
  */
 import { link, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { writeDurably } from '../../shared/atomic-file.ts';
+import { writeDurably } from '../../../daemon/system/atomic-file.ts';
 import { diskFullCodes, exists } from './files.ts';
-import { orNull, isCode } from '../../shared/system-calls.ts';
+import { orNull, isCode } from '../../../daemon/base/system-calls.ts';
 
 export async function writeStateFile(path: string, text: string): Promise<void> {
   const spare = spareOf(path);

@@ -26,8 +26,8 @@ import {
 } from '../../../crdt/storage-path.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { Disks, type Disk, type PathLocation } from '../../shared/disks.ts';
-import { reasonOf } from '../../shared/reason.ts';
-import { bytesIn } from '../../shared/disk-usage.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
+import { bytesIn } from '../../../daemon/system/disk-usage.ts';
 import { findLeftovers, isReplicaElsewhere, type Leftovers } from './path-registry.ts';
 import { keptDataMax, type ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';

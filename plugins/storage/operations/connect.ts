@@ -5,9 +5,9 @@
 import type { HostId, NodeId, ObjectId } from '../../../crdt/ids.ts';
 import { copySetsLevel, firstLevel } from '../../../crdt/levels.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
-import { mountProblem } from '../../shared/container.ts';
+import { mountProblem } from '../../../daemon/system/container.ts';
 import type { StoragePorts } from '../host/ports.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { pauseEveryMs, resolveProfile } from '../../../daemon/sdk/leases.ts';
 import {
   askOtherHosts,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 import { findHost, forbidden, selfHost, notFound } from '../../../daemon/sdk/operations.ts';

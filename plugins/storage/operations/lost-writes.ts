@@ -14,8 +14,8 @@ import {
 } from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice } from '../quarantine/text.ts';
 import type { LostWrites } from './storage-answers.ts';
-import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
-import { utcSecond } from '../../shared/timestamps.ts';
+import { objectRefs, type Symptom } from '../../../daemon/base/problem.ts';
+import { utcSecond } from '../../../daemon/base/timestamps.ts';
 
 /** How long the data that was abandoned with a host is reported. The audit log keeps it permanently. */
 const abandonedShownMs = 7 * 86_400_000;

@@ -1,5 +1,5 @@
 /** Reports problems with the verification of replicas, and with the disks that storage is on. */
-import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
+import { objectRefs, type Symptom } from '../../../daemon/base/problem.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { reportsOn } from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';

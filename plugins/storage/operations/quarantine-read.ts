@@ -1,6 +1,6 @@
 /** `trellis storage quarantined`, `files`, `cat` and `cp`: list quarantined data, and read it on the host that has it. */
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import { callOf, handle, runOn, type TypedCall } from '../../../daemon/sdk/operations.ts';
 import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';

@@ -5,11 +5,11 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
 import { allLostWrites } from './lost-writes.ts';
-import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
+import { objectRefs, type Symptom } from '../../../daemon/base/problem.ts';
 import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 
 interface Found {

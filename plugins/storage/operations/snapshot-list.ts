@@ -3,7 +3,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';
-import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, refuse, invalid } from '../../../daemon/base/errors.ts';
 import {
   askHosts,
   callOf,

@@ -8,7 +8,7 @@ import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { findStorage } from '../../../daemon/sdk/storage.ts';
 import {
@@ -21,8 +21,8 @@ import {
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { bytesIn } from '../../shared/disk-usage.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { bytesIn } from '../../../daemon/system/disk-usage.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { noTimeoutMs, run } from '../host/btrfs/commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { quarantineCommands as commands } from '../quarantine/commands.ts';
@@ -30,7 +30,7 @@ import { assertMayInitialize, awaitingStorage, creationPuts } from '../service.t
 import { findReadable } from './find-quarantined.ts';
 import { omittedMounts, scratchNames, scratchServices } from './scratch-services.ts';
 import type { CloneAnswer } from './storage-answers.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 type Given = ParamsOf<(typeof commands)['storage clone']>;
 

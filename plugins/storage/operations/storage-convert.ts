@@ -4,7 +4,7 @@ import { firstLevel, snapshotsLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { callOf, handle, runOn, selfHost, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { leaseWorld } from '../../../daemon/sdk/leases.ts';

@@ -1,7 +1,7 @@
 /** `trellis storage move`: moves a storage's files to another directory on their host. */
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/base/errors.ts';
 import { findStorage, reportsOn } from '../../../daemon/sdk/storage.ts';
 import {
   callOf,

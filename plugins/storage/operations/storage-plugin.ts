@@ -1,5 +1,5 @@
 /** Helpers that the storage operations share. */
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { ParamsOf } from '../../../daemon/sdk/operations.ts';
 import type commands from '../commands.ts';
 

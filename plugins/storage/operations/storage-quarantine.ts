@@ -1,7 +1,7 @@
 /** `trellis storage restore` and `trellis storage discard`: restore or delete quarantined data. */
 import type { HostView } from '../../../crdt/model.ts';
-import { formatBytes } from '../../shared/sizes.ts';
-import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { callOf, handle, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';

@@ -2,7 +2,7 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { reasonOf, refuse } from '../../../daemon/errors.ts';
+import { reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { findStorage, reportsOn, type HostReport } from '../../../daemon/sdk/storage.ts';
 import { callOf, handle, runOn, selfHost, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { holderOfStorage, leaseWorld, type LeaseWorld } from '../../../daemon/sdk/leases.ts';

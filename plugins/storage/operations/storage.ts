@@ -11,7 +11,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
 import { storagePathProblem } from '../../../crdt/storage-path.ts';
-import { invalid } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { findStorage, storageFactOf, storageFilesOf } from '../../../daemon/sdk/storage.ts';
 import { removeObject } from '../../../daemon/sdk/apply.ts';

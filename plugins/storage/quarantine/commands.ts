@@ -17,7 +17,7 @@ import type {
   ReadAnswer,
 } from '../operations/storage-answers.ts';
 import { ago, table, when } from '../../../daemon/cli/layout.ts';
-import { formatBytes } from '../../shared/sizes.ts';
+import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { inspectAdvice } from './text.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 

@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { askForConfirmation, callOperation, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { TaskRunAnswer } from '../answers.ts';
 import { hasSucceeded } from '../format.ts';
 import { callWithOutput } from './log.ts';

@@ -1,7 +1,7 @@
 /** Selects hosts, and reads their tasks and output. A host that does not respond is read from the copies of its log. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
+import { asClusterError, ClusterError } from '../../../daemon/base/errors.ts';
 import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import {
   askHosts,

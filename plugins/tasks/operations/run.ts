@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { hasMeta } from '../../../crdt/files/model.ts';
 import { count, listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
+import { asClusterError, ClusterError } from '../../../daemon/base/errors.ts';
 import { callOf, type HostTools, type ParamsOf, notFound } from '../../../daemon/sdk/operations.ts';
 import { authorsOf, isApprovalOn } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';

@@ -1,5 +1,5 @@
 /** The operations behind the `task` commands. */
-import { reasonOf, refuse } from '../../../daemon/errors.ts';
+import { reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { sessionOf, type Operation } from '../../../daemon/operations/operation.ts';
 import type { HostTask } from '../answers.ts';

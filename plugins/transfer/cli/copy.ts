@@ -3,13 +3,13 @@ import { existsSync, lstatSync } from 'node:fs';
 import { mkdir, mkdtempDisposable, readdir, rename } from 'node:fs/promises';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { plainText } from '../../../daemon/sdk/cli.ts';
 import { extract, withProgress } from '../../../daemon/sdk/cli-files.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { exchange } from './exchange.ts';
-import { startProgram } from '../../shared/start-program.ts';
+import { startProgram } from '../../../daemon/system/start-program.ts';
 import { buffer } from 'node:stream/consumers';
 
 interface InContainer {

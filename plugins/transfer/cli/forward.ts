@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { plainText } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { exchange } from './exchange.ts';
 import { buffer } from 'node:stream/consumers';
 

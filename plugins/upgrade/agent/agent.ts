@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Hash } from '../../../crdt/ids.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { runningBuild } from '../../../daemon/sdk/member.ts';
 import { isSwitching, upgradeTopic, type Step, stepShape } from '../builds.ts';
@@ -17,7 +17,7 @@ import {
   baselineShape,
 } from '../service.ts';
 import { Installation } from './installation.ts';
-import { defineState, StateFile } from '../../shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import type { Timers } from '../../timers.ts';
 import type { PluginContext } from '../../api.ts';
 

@@ -5,11 +5,11 @@ import { basename, dirname, join } from 'node:path';
 import { contentHash } from '../../../bootstrap/archive.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { freeBytes } from '../../../daemon/sdk/usage.ts';
-import { readText } from '../../shared/atomic-file.ts';
-import { runTool } from '../../shared/tools.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 import { addedEntries, archiveProblem } from '../archive-listing.ts';
 import { formatBuild, type BuildId, buildShape } from '../builds.ts';
-import { defineState, readState } from '../../shared/state.ts';
+import { defineState, readState } from '../../../daemon/system/state.ts';
 
 const installedPrefix = '/usr/local/lib/trellis';
 const script = 'share/install-upgrade.sh';

@@ -2,13 +2,13 @@
 import { resolve } from 'node:path';
 import { askForConfirmation, callOperation, progressHooks, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
-import { asClusterError, ClusterError, refuse } from '../../../daemon/errors.ts';
+import { asClusterError, ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';
 import type { UpgradeStatus } from '../answers.ts';
 import { observeMsDefault, stallMsDefault } from '../limits.ts';
 import { statusView } from './views.ts';
 import { Timers } from '../../timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const pollMs = 500;
 

@@ -7,17 +7,17 @@ import { BundleSource } from '../../../bootstrap/bundle-source.ts';
 import { convertBundle, otherArch, otherRuntime } from '../../../bootstrap/other-architecture.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { runningBuild } from '../../../daemon/sdk/member.ts';
-import { readText } from '../../shared/atomic-file.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
 import { archiveProblem } from '../archive-listing.ts';
 import { buildShape } from '../builds.ts';
 import { bundleBytesMax } from '../limits.ts';
 import type { Target } from '../request.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import { textOrEmpty, parseAs } from '../../../crdt/shapes.ts';
-import { runTool } from '../../shared/tools.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 const tarLimits = { timeoutMs: 120_000, charsMax: 64 << 10 };
 

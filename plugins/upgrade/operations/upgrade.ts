@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, refuse, invalid } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { approverOf, editDocument, tryDocument } from '../../../daemon/sdk/edits.ts';
 import {

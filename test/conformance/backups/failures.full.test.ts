@@ -11,7 +11,7 @@ import { Restic } from '../../../plugins/backups/restic/restic.ts';
 import { eventually } from '../../await.ts';
 import { findRclone } from '../../testbed/backup-targets.ts';
 import { options, TestRepository } from './repository.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 const timers = new Timers(systemClock);

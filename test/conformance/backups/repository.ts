@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { Restic } from '../../../plugins/backups/restic/restic.ts';
 import { resticReleases } from '../../testbed/restic-programs.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 const timers = new Timers(systemClock);

@@ -21,7 +21,7 @@ import { eventually } from '../../await.ts';
 import { candidate, freePort, site, startHaproxy } from './haproxy.ts';
 import { listen, routes, selfSigned, serve } from './instances.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 type Request = Pick<Http2ServerRequest, 'headers'>;
 

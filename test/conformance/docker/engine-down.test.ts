@@ -14,7 +14,7 @@ import { openDirBlobs } from './blobs.ts';
 import { TestGate } from './gate.ts';
 import { clusterId, instance, view } from './plugin-host.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const hostId = '11112222333344445555666677778888' as HostId;
 const lease = 'service/default/00000000000000aa';

@@ -10,7 +10,7 @@ import { dockerPlugin } from '../../../plugins/docker/plugin.ts';
 import { openDirBlobs } from './blobs.ts';
 import { MinimalDaemon } from './minimal-daemon.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 export interface HostCalls {
   reconcile(view: DesiredView): Promise<{

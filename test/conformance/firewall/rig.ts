@@ -31,7 +31,7 @@ import {
 } from './desired.ts';
 import type { DualStackAddress } from './desired.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const self = { clusterId, hostId: selfId, env: 'default' };
 export const bridge = bridgeNameOf(self);

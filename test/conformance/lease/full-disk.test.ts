@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import { DurableLog } from '../../../daemon/guard/memory/durable-state.ts';
 import { firstConfig } from '../../../daemon/lease/chain/voter-config.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { eventually } from '../../await.ts';
 
 test("the guard's log stores each change of the voters on a disk that stays full", async () => {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { cgroupsOf } from '../../../daemon/guard/gates/freezer.ts';
 import { findCgroupTree, Gates } from '../../../daemon/guard/gates/gates.ts';
-import type { Log } from '../../../daemon/ports.ts';
+import type { Log } from '../../../daemon/base/ports.ts';
 import { eventually } from '../../await.ts';
 
 export const quietLog: Log = {

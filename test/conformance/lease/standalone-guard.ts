@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { hex, type ClusterId, type HostId, type NodeId } from '../../../crdt/ids.ts';
-import { keyPairFromSeed } from '../../../daemon/crypto.ts';
+import { keyPairFromSeed } from '../../../daemon/base/crypto.ts';
 import { certifyLeaseKey } from '../../../daemon/lease/wire/certificate.ts';
 import { GuardCore } from '../../../daemon/lease/core.ts';
 import type {
@@ -20,7 +20,7 @@ import { guardRunFiles, guardStateFiles } from '../../../daemon/lease/guard-star
 import { Clocks } from '../../../daemon/guard/clocks.ts';
 import type { Gates } from '../../../daemon/guard/gates/gates.ts';
 import { Guard } from '../../../daemon/guard/guard.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { desiredOf, leaseOf } from '../../unit/lease/bench-world.ts';
 import { quietLog } from './scratch-gates.ts';
 

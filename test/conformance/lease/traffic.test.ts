@@ -5,7 +5,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { TrafficGate } from '../../../daemon/guard/gates/traffic.ts';
-import type { Log } from '../../../daemon/ports.ts';
+import type { Log } from '../../../daemon/base/ports.ts';
 import { eventually, measureFor } from '../../await.ts';
 import { quietLog } from './scratch-gates.ts';
 

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { hex, type ClusterId, type HostId, type NodeId } from '../../../crdt/ids.ts';
-import { keyPairFromSeed } from '../../../daemon/crypto.ts';
+import { keyPairFromSeed } from '../../../daemon/base/crypto.ts';
 import { certifyLeaseKey, type LeaseCertificate } from '../../../daemon/lease/wire/certificate.ts';
 import type { GuardPeer } from '../../../daemon/lease/guard-api.ts';
 import { FrameEncoder } from '../../../daemon/lease/wire/codec.ts';
@@ -16,7 +16,7 @@ import {
 import { Transport } from '../../../daemon/guard/mesh/transport.ts';
 import type { Message } from '../../../daemon/lease/wire/messages.ts';
 import { leaseLimits } from '../../../daemon/lease/model.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { eventually, measureFor } from '../../await.ts';
 import { quietLog } from './scratch-gates.ts';
 

@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { newAccount } from '../../../plugins/sites/certificates/account.ts';
 import { orderCertificate } from '../../../plugins/sites/certificates/acme.ts';
 import { providerSolver } from '../../../plugins/sites/certificates/dns-providers.ts';

@@ -8,7 +8,7 @@ import { hetzner } from '../../../plugins/capacity/providers/hetzner.ts';
 import { RejectedRequest } from '../../../plugins/capacity/providers/provider.ts';
 import { serveApi, type Json, type Route } from './api-server.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const created = '2026-01-01T00:00:00Z';
 /** Two items per page, so that a few machines need several pages. */

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
-import { diskSpaceAt } from '../../../plugins/shared/disk-usage.ts';
+import { diskSpaceAt } from '../../../daemon/system/disk-usage.ts';
 import { Changes } from '../../../plugins/storage/host/btrfs/changes.ts';
 import {
   deleteSubvolumes,

@@ -18,7 +18,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { whileSpaceLasts } from '../../../plugins/storage/host/disk-space.ts';
 import { get, put, storageId, StorageRig, until, type RigHost } from './two-hosts.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 const timers = new Timers(systemClock);

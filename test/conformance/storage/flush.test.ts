@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { Flush } from '../../../plugins/storage/host/rsync/flush.ts';
 import { scanFlushed } from '../../../plugins/storage/host/rsync/scan.ts';
 import { MappedWriter } from './mapped.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 const timers = new Timers(systemClock);

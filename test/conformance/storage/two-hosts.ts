@@ -17,7 +17,7 @@ import { storagePlugin } from '../../../plugins/storage/host/plugin.ts';
 import type { RunningStorage } from '../../../plugins/storage/host/running-storage.ts';
 import type { StoragePorts, StorageStream } from '../../../plugins/storage/host/ports.ts';
 import { eventually } from '../../await.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 export const storageId = 'ab'.repeat(16) as ObjectId;

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { detach, VolumeUser } from '../../../plugins/block/volume-user.ts';
 import { eventually } from '../../await.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 test('nothing can be written under a volume that has lost its copies, and it is not ready', async () => {

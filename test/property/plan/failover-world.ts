@@ -5,7 +5,7 @@
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { Service, ImageEntry } from '../../../crdt/objects.ts';
 import type { Placement } from '../../../crdt/plan.ts';
-import { defaultConfig } from '../../../daemon/config.ts';
+import { defaultConfig } from '../../../daemon/base/config.ts';
 import { Failover } from '../../../daemon/plan/failover/failover.ts';
 import { slotKey } from '../../../daemon/plan/failover/failover-input.ts';
 import type { FailoverEvent } from '../../../daemon/plan/failover/failover.ts';

@@ -2,7 +2,7 @@
 import type { CoreEffect, CoreEvent, CoreStart } from '../../../daemon/lease/core-api.ts';
 import type { GuardStatus } from '../../../daemon/lease/guard-api.ts';
 import type { Instant } from '../../../daemon/lease/model.ts';
-import type { Random } from '../../../daemon/ports.ts';
+import type { Random } from '../../../daemon/base/ports.ts';
 
 export interface Core {
   handle(event: CoreEvent, now: Instant): readonly CoreEffect[];

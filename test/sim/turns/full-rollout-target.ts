@@ -7,7 +7,7 @@ import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { levelPut } from '../../../crdt/levels.ts';
 import type { CommittedPlan } from '../../../daemon/node-api.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { changesLevel } from '../../../daemon/plan/rollout/rollout-records.ts';
 import { ReplacementChecker } from './replacements.ts';
 import { changedServices, drawEdit } from './changed-services.ts';

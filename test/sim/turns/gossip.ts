@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../../../crdt/ids.ts';
 import type { CommittedPlan, FactEntry } from '../../../daemon/node-api.ts';
-import type { Network } from '../../../daemon/ports.ts';
+import type { Network } from '../../../daemon/base/ports.ts';
 
 interface VersionedFact extends FactEntry {
   readonly run: number;

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { imageNamed } from '../sim-image.ts';
 import { serviceLeaves, TrellisWorld } from '../trellis-world.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';

@@ -3,7 +3,7 @@ import { execSync } from 'node:child_process';
 import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { copyInUse } from '../../../plugins/adopt/copy.ts';
 
 const overwrite = (file: string) =>

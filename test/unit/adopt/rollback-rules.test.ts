@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Service } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { describeSharing } from '../../../plugins/adopt/journal.ts';
 import { assertDataIsHere, showsFailure } from '../../../plugins/adopt/rollback-rules.ts';
 import { FakeCluster } from '../live/fake-cluster.ts';

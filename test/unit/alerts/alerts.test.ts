@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
-import type { Symptom } from '../../../daemon/health/problem.ts';
+import type { Symptom } from '../../../daemon/base/problem.ts';
 import { diskFaults, hostFaults } from '../../../daemon/health/alerts/host-faults.ts';
 import { AlertTracker } from '../../../daemon/health/alerts/alert-tracker.ts';
 import { findAlerts, resolvedAlertIds } from '../../../daemon/health/alerts/find-alerts.ts';

@@ -9,7 +9,7 @@ import { alertOperations, findingsOf } from '../../../daemon/operations/overview
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { operationHookOwners, operationHooks } from '../../../plugins/generated/hooks.ts';
 import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';

@@ -8,7 +8,7 @@ import { connect as tlsConnect } from 'node:tls';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeClient } from '../../../daemon/cli/client.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { readJsonLines } from '../../../daemon/api/lines.ts';
 import { listenOnSocket } from '../../../daemon/api/unix-socket.ts';
 import { issueCertificate } from '../../../daemon/trust/certificates.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { z } from 'zod';
 import { CallInput } from '../../../daemon/api/call-input.ts';
 import { makeClient } from '../../../daemon/cli/client.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
 import type { ClientLine } from '../../../daemon/operations/wire.ts';
 import { eventually } from '../../await.ts';

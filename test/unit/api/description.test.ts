@@ -13,7 +13,7 @@ import type { ApiContext } from '../../../daemon/api/context.ts';
 import { EventFollowers } from '../../../daemon/api/events.ts';
 import description from '../../../daemon/api/openapi.json' with { type: 'json' };
 import { addRoutes } from '../../../daemon/api/routes.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { eventsOperations } from '../../../daemon/operations/overview/events.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';

@@ -3,7 +3,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { z } from 'zod';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import type { DisplayAnswer } from '../../../daemon/operations/cluster/cluster-answers.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
 import { Displays } from '../../../daemon/trust/displays.ts';

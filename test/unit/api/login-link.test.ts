@@ -7,7 +7,7 @@ import type {
 } from '../../../daemon/operations/operators/operator-answers.ts';
 import { LoginLinks } from '../../../daemon/trust/login-links.ts';
 import { reachableAt } from '../../../daemon/net/local-addresses.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { newCluster, passphrase } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
 import { overHttps, overSocket, startWorld } from './world.ts';

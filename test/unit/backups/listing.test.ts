@@ -7,7 +7,7 @@ import { optionsOf } from '../../../plugins/backups/operations/forward.ts';
 import { ListingQueue } from '../../../plugins/backups/operations/backups.ts';
 import { problemIn } from '../../../plugins/backups/restic/errors.ts';
 import { Restic } from '../../../plugins/backups/restic/restic.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 const timers = new Timers(systemClock);

@@ -8,7 +8,7 @@ import { createServer, type Server } from 'node:http';
 import os from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { installCommand, packageManager, packageOf } from '../../../plugins/shared/packages.ts';
+import { installCommand, packageManager, packageOf } from '../../../daemon/system/packages.ts';
 
 const bootstrap = path.resolve(import.meta.dirname, '../../../bootstrap');
 

@@ -34,7 +34,7 @@ import {
   pemOf,
 } from '../../../daemon/trust/certificates.ts';
 import { writeCode } from '../../../daemon/trust/codes.ts';
-import { version } from '../../../daemon/version.ts';
+import { version } from '../../../daemon/base/version.ts';
 import { parse } from 'yaml';
 
 const served = '#!/bin/sh\necho "ran with $code and $# options"\n';

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { layOutPage, licenses } from '../../../bootstrap/build.ts';
 import { PageSource } from '../../../bootstrap/page-source.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 
 let work: string;
 let keptDir: string;

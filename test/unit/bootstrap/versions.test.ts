@@ -5,8 +5,8 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { buildVersion } from '../../../bootstrap/build-version.ts';
 import { debianVersion } from '../../../bootstrap/debian.ts';
-import { buildAt, runningBuild } from '../../../daemon/running-build.ts';
-import { version } from '../../../daemon/version.ts';
+import { buildAt, runningBuild } from '../../../daemon/base/running-build.ts';
+import { version } from '../../../daemon/base/version.ts';
 import packageJson from '../../../package.json' with { type: 'json' };
 
 const root = path.resolve(import.meta.dirname, '../../..');

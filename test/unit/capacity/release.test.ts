@@ -1,6 +1,6 @@
 /** Tests that a rented host is not released with the only copy of some data. */
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { publishedFact, type AskFact } from '../../../daemon/member/current-facts.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { Release } from '../../../plugins/capacity/renting/release.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { findCommand, parseArgs, parseDurationMs } from '../../../daemon/cli/args.ts';
 import { dockerCommands, dockerEquivalent } from '../../../daemon/cli/docker-equivalents.ts';
-import { suggest } from '../../../daemon/cli/suggest.ts';
+import { suggest } from '../../../daemon/base/suggest.ts';
 import { socketPath } from '../../../daemon/cli/socket.ts';
 import { rejectForeignCommand } from '../../../daemon/cli/args.ts';
 import { commands } from '../../../daemon/cli/table.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { editDistance } from '../../../crdt/text.ts';
 
 const parse = (line: string) => parseArgs(commands, line.split(' '));

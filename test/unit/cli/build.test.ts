@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { fakeClient } from './fake-client.ts';
 import type { Answer } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';

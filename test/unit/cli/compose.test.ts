@@ -14,7 +14,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { parseArgs } from '../../../daemon/cli/args.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { commands } from '../../../daemon/cli/table.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { ProjectGround } from '../../../daemon/operations/projects/project-answers.ts';
 import type { Params } from '../../../daemon/cli/client.ts';
 import { fakeClient } from './fake-client.ts';

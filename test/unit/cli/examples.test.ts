@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parseArgs } from '../../../daemon/cli/args.ts';
 import { commands } from '../../../daemon/cli/table.ts';
-import type { ErrorCode } from '../../../daemon/errors.ts';
+import type { ErrorCode } from '../../../daemon/base/errors.ts';
 import { passphrase } from '../../page/create-cluster.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine, wordsOf } from './simulated-cli.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { layoutMap } from '../../../daemon/map/layout.ts';
 import { clusterOf } from '../map/clusters.ts';
 import { fakeClient } from './fake-client.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { terminalSize } from '../../../daemon/cli/terminal.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { DoctorAnswer } from '../../../daemon/health/doctor/doctor-answers.ts';
 import type { ServerLine } from '../../../daemon/operations/wire.ts';
 import { fakeClient } from './fake-client.ts';

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, test, onTestFinished } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
 import { hex, type NodeId } from '../../../crdt/ids.ts';
-import { keyPairFromSeed } from '../../../daemon/crypto.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { keyPairFromSeed } from '../../../daemon/base/crypto.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';

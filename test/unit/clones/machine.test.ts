@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import type { Log } from '../../../daemon/ports.ts';
+import type { Log } from '../../../daemon/base/ports.ts';
 import { readHardware } from '../../../daemon/store/hardware.ts';
 import {
   isOtherMachine,

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { knownLevel } from '../../../crdt/levels.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import type { RestoreRequest } from '../../../daemon/operations/operation-hooks.ts';
 import { clusterIdOf } from '../../../daemon/trust/identity.ts';
 import { sealSeed } from '../../../daemon/trust/operators.ts';

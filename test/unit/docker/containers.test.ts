@@ -17,7 +17,7 @@ import { Gates } from '../../../plugins/docker/exclusive/gates.ts';
 import { MountedFiles } from '../../../plugins/docker/volumes/mounted-files.ts';
 import { containerNameOf, label } from '../../../plugins/docker/labels.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const self = { clusterId: 'c'.repeat(32) as ClusterId, hostId: 'a'.repeat(32) as HostId };
 const lease = 'service/prod/00000000000000aa';

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import type { DesiredInstance, PluginContext } from '../../../plugins/api.ts';
 import { StartOrder } from '../../../plugins/docker/containers/start-order.ts';
 import { ImageNames } from '../../../plugins/docker/images/image-names.ts';

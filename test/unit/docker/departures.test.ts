@@ -6,7 +6,7 @@ import type { Observed } from '../../../plugins/docker/containers/diff.ts';
 import { containerNameOf } from '../../../plugins/docker/labels.ts';
 import { eventually } from '../../await.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const self = { clusterId: 'ab'.repeat(16), hostId: 'cd'.repeat(16), env: 'prod' };
 const quiet = () => undefined;

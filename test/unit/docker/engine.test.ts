@@ -10,7 +10,7 @@ import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { Engine, type EngineEvent } from '../../../plugins/docker/engine/engine.ts';
 import { findEngineProblems } from '../../../plugins/docker/engine/engine-client.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { eventually } from '../../await.ts';
 
 const quiet = (): void => undefined;

@@ -21,7 +21,7 @@ import { fromListEntry } from '../../../plugins/docker/containers/container-stat
 import { cgroupParentOf, createOptions } from '../../../plugins/docker/containers/spec.ts';
 import { eventually } from '../../await.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const self = { clusterId: 'c'.repeat(32) as ClusterId, hostId: 'a'.repeat(32) as HostId };
 const lease = 'service/prod/00000000000000aa';

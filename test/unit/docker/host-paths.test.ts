@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import type { DesiredInstance, DesiredView, PluginContext } from '../../../plugins/api.ts';
 import { HostPaths } from '../../../plugins/docker/containers/host-paths.ts';
 import { Timers } from '../../../plugins/timers.ts';

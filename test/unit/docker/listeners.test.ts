@@ -7,7 +7,7 @@ import { Listeners, portsToServe } from '../../../plugins/docker/status/listener
 import type { Process, Program } from '../../../plugins/docker/status/listeners.ts';
 import { listenersIn } from '../../../plugins/docker/status/tcp-list.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const id = 'c0ffee'.repeat(10);
 const head = '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid\n';

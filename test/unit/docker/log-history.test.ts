@@ -17,9 +17,9 @@ import {
   withStart,
   type Runs,
 } from '../../../plugins/docker/status/run-history.ts';
-import { parseTimestamp, timestampFromMs } from '../../../plugins/shared/timestamps.ts';
+import { parseTimestamp, timestampFromMs } from '../../../daemon/base/timestamps.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 /** Returns a timestamp at second `s` and the given nanoseconds of a fixed minute. */
 const at = (s: number, nano = 0): string =>

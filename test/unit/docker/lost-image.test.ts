@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { failureReason } from '../../../plugins/docker/engine/errors.ts';
 import { toUnavailable } from '../../../plugins/docker/images/pull-errors.ts';
 

@@ -23,10 +23,10 @@ import { parseRange } from '../../../plugins/docker/images/registry.ts';
 import { demux } from '../../../plugins/docker/logs/sessions.ts';
 import { hostnameOf } from '../../../plugins/docker/containers/spec.ts';
 import { Tasks, newBatch } from '../../../plugins/docker/containers/tasks.ts';
-import { writeFileAtomic } from '../../../plugins/shared/atomic-file.ts';
+import { writeFileAtomic } from '../../../daemon/system/atomic-file.ts';
 import { Limiter } from '../../../plugins/docker/queues.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 test('demultiplexes output frames however the bytes are chunked', async () => {
   const frame = (stream: number, text: string): Buffer => {

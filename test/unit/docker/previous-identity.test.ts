@@ -14,7 +14,7 @@ import type { Engine } from '../../../plugins/docker/engine/engine.ts';
 import { PreviousIdentity } from '../../../plugins/docker/containers/previous-identity.ts';
 import { containerNameOf, label, type Self } from '../../../plugins/docker/labels.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import {
   terminateProcesses,
   gatesOf,

@@ -9,7 +9,7 @@ import type { ImagePulls } from '../../../plugins/docker/images/image-pulls.ts';
 import { imagesOf } from '../../../plugins/docker/images/images.ts';
 import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'trellis-pull-'));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -10,7 +10,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { loginFor } from '../../../plugins/docker/images/registry-credentials.ts';
 import { Registry } from '../../../plugins/docker/images/registry.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 let dir: string;
 const path = process.env['PATH'];

@@ -10,7 +10,7 @@ import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { Engine } from '../../../plugins/docker/engine/engine.ts';
 import { imagesOf } from '../../../plugins/docker/images/images.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const pullIdleTimeoutMs = 1_000;
 

@@ -1,6 +1,6 @@
 /** Tests what a standby finds out about its prepared containers before it has to start them. */
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import type { DesiredInstance, DesiredView } from '../../../plugins/api.ts';
 import type { Observed } from '../../../plugins/docker/containers/diff.ts';
 import type { ReconcilerParts } from '../../../plugins/docker/containers/reconciler-parts.ts';

@@ -1,6 +1,6 @@
 /** Runs commands across environments on simulated hosts: h1 is in prod, and h2 and h3 are in staging. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { ClusterError } from '../../../daemon/errors.ts';
+import type { ClusterError } from '../../../daemon/base/errors.ts';
 import { eventually } from '../../await.ts';
 import { PageWorld } from '../../page/world.ts';
 

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
-import { systemClock } from '../../../daemon/clock.ts';
-import { keyPairFromSeed, systemCrypto } from '../../../daemon/crypto.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import { keyPairFromSeed, systemCrypto } from '../../../daemon/base/crypto.ts';
 import { ensureLeaseIdentity } from '../../../daemon/exclusive/identity.ts';
 import { LeaseLink } from '../../../daemon/exclusive/link.ts';
 import type { LeaseLinkOptions } from '../../../daemon/exclusive/link.ts';
@@ -20,7 +20,7 @@ import type {
   LeaseStatus,
   ToGuard,
 } from '../../../daemon/lease/guard-api.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { eventually } from '../../await.ts';
 
 const db = 'service/prod/00000000000000aa';

@@ -8,7 +8,7 @@ import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { Confinement } from '../../../daemon/cli/compose/confinement.ts';
 import { BadCommit, Remote } from '../../../plugins/git/remote.ts';
 import { submodulesOf } from '../../../plugins/git/submodules.ts';
-import { endIdleShells } from '../../../plugins/shared/launcher.ts';
+import { endIdleShells } from '../../../daemon/system/launcher.ts';
 
 // Trellis runs Git with the default hash of Git 3, and an `ssh` with the options of OpenSSH 8.0 that connects nowhere.
 const original = { ...process.env };

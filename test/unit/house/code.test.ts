@@ -75,7 +75,7 @@ test('no empty catch', () => {
 });
 
 test('every error code that is used is in the table', async () => {
-  const { errorTable } = await import('../../../daemon/errors.ts');
+  const { errorTable } = await import('../../../daemon/base/errors.ts');
   const used = sources.flatMap((file) =>
     [...(texts.get(file) ?? '').matchAll(/new (?:ClusterError|PluginError)\(\s*'([A-Z_]+)'/g)].map(
       ([, code = '']) => code,
@@ -85,9 +85,9 @@ test('every error code that is used is in the table', async () => {
 });
 
 test('every error code of the table is used', async () => {
-  const { errorTable } = await import('../../../daemon/errors.ts');
+  const { errorTable } = await import('../../../daemon/base/errors.ts');
   const all = [...texts]
-    .filter(([file]) => file !== 'daemon/errors.ts' && !file.startsWith('test/'))
+    .filter(([file]) => file !== 'daemon/base/errors.ts' && !file.startsWith('test/'))
     .map(([, text]) => text);
   const text = all.join('\n');
   expect(Object.keys(errorTable).filter((code) => !text.includes(`'${code}'`))).toEqual([]);

@@ -17,7 +17,7 @@ import { inTime } from '../../../plugins/inventory/source.ts';
 import { eventually } from '../../await.ts';
 import { queryEngine, toolVersions } from '../../../plugins/inventory/tools.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const tree: Record<string, string> = {
   'proc/cpuinfo':

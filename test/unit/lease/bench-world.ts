@@ -19,7 +19,7 @@ import type {
 import type { Message } from '../../../daemon/lease/wire/messages.ts';
 import type { ChosenConfig, Instant } from '../../../daemon/lease/model.ts';
 import type { HostId, NodeId } from '../../../crdt/ids.ts';
-import type { Random } from '../../../daemon/ports.ts';
+import type { Random } from '../../../daemon/base/ports.ts';
 
 export const env = 'prod';
 export const db = 'service/prod/db';

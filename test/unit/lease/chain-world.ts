@@ -15,7 +15,7 @@ import {
   firstConfig,
   voteWaitMs,
 } from '../../../daemon/lease/chain/voter-config.ts';
-import type { Random } from '../../../daemon/ports.ts';
+import type { Random } from '../../../daemon/base/ports.ts';
 
 export const worldEnv = 'prod';
 /** The number of the initial configuration in a simulation created with `voters`. */

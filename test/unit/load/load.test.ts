@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { ContainerUsages, type ContainerUsage } from '../../../daemon/load/container-usage.ts';
 import { readHostUsage, ticksIn } from '../../../daemon/load/host-usage.ts';
 import { LoadHistory, type RunningInstance } from '../../../daemon/load/load-history.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import type {
   HostLoadAnswer,
   ServiceLoadAnswer,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { ContainerCollector } from '../../../plugins/logs/collect/containers.ts';
-import { Masker } from '../../../plugins/shared/masker.ts';
+import { Masker } from '../../../daemon/base/masker.ts';
 import { testSize } from '../../run/test-size.ts';
 import { LogRig, numbers } from './rig.ts';
 

@@ -7,7 +7,7 @@ import { listenForSyslog } from '../../../plugins/logs/syslog/listener.ts';
 import { eventually } from '../../await.ts';
 import { freePort } from '../../conformance/balancer/haproxy.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 /** Returns a function that sends a line on a new connection, and resolves with null if that is refused. */
 async function listen(idleMs: number): Promise<(from?: string) => Promise<Socket | null>> {

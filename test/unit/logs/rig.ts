@@ -1,6 +1,6 @@
 /** One host's stored log in a temporary directory, with a clock and a disk that the test controls. */
-import { silentLog } from '../../../daemon/logger.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import { Intake } from '../../../plugins/logs/collect/intake.ts';
 import { Copy, copySchema } from '../../../plugins/logs/copies.ts';
 import { logDefaults } from '../../../plugins/logs/schema.ts';
@@ -14,7 +14,7 @@ import {
 import { Scanner } from '../../../plugins/logs/search/scan.ts';
 import { allSeries } from '../../../plugins/logs/service.ts';
 import { LogStore } from '../../../plugins/logs/store/store.ts';
-import type { Masker } from '../../../plugins/shared/masker.ts';
+import type { Masker } from '../../../daemon/base/masker.ts';
 
 export const everything: Filter = {
   series: [...allSeries],

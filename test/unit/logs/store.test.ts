@@ -6,7 +6,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 import type { HostView } from '../../../crdt/model.ts';
 import { currentBoot } from '../../../plugins/logs/collect/boot.ts';
 import { copySchema, copyTargets } from '../../../plugins/logs/copies.ts';
-import { Masker } from '../../../plugins/shared/masker.ts';
+import { Masker } from '../../../daemon/base/masker.ts';
 import { LogRig, numbers } from './rig.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'trellis-logs-'));

@@ -5,8 +5,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NodeId } from '../../../crdt/ids.ts';
 import { AuditHeads, watchedBy, withHead } from '../../../daemon/member/audit-heads.ts';
 import type { SeenHead } from '../../../daemon/operations/audit/audit-line.ts';
-import { systemClock } from '../../../daemon/clock.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 
 const node = (n: number): NodeId => n.toString(16).padStart(64, '0') as NodeId;
 const hourMs = 3_600_000;

@@ -1,7 +1,7 @@
 /** Tests which status of another host counts as current, when that host runs an older release. */
 import { expect, test } from 'vitest';
 import { factAsker, type FactPeer } from '../../../daemon/member/current-facts.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { FakeNode } from '../operations/fake-node.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { runsState } from '../../../daemon/jobs/runs.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { AuditHeads, type AuditHeadsOptions } from '../../../daemon/member/audit-heads.ts';
 import { keptDataState } from '../../../daemon/member/local-member.ts';
 import { Displays } from '../../../daemon/trust/displays.ts';
 import type { StatePlace } from '../../../plugins/api.ts';
-import { readState } from '../../../plugins/shared/state.ts';
+import { readState } from '../../../daemon/system/state.ts';
 
 describe.each<[string, string, (place: StatePlace) => unknown]>([
   [

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { seal } from '../../../crdt/records.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { ClusterKit } from '../../cluster-kit.ts';
 import { addressToUse, lastAddressOf } from '../../../daemon/member/local-host-fact.ts';
 

@@ -2,9 +2,9 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { createLog } from '../../../daemon/logger.ts';
+import { createLog } from '../../../daemon/base/logger.ts';
 import { StateDir } from '../../../daemon/member/state-dir.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 
 const paths: string[] = [];

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { NodeId } from '../../../crdt/ids.ts';
-import { defaultConfig } from '../../../daemon/config.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { defaultConfig } from '../../../daemon/base/config.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { Membership } from '../../../daemon/membership/membership.ts';
 import { toBody } from '../../../daemon/membership/messages.ts';
 import { SimRandom } from '../../sim/sim-random.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { NodeId } from '../../../crdt/ids.ts';
-import { defaultConfig } from '../../../daemon/config.ts';
+import { defaultConfig } from '../../../daemon/base/config.ts';
 import {
   LivenessTable,
   type LivenessTableOptions,

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { Readiness } from '../../../plugins/metal/systems/readiness.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 test('a new system counts as worse only if it fails a self-test check that did not fail before', async () => {
   const results: Record<string, string> = { clock: 'fail', engine: 'ok' };

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Hash, NodeId } from '../../../crdt/ids.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { BlobTransfer, type BlobTransferOptions } from '../../../daemon/net/blob-transfer.ts';
 import { BlobStore } from '../../../daemon/store/blobs.ts';
 import { eventually } from '../../await.ts';

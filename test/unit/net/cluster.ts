@@ -1,12 +1,12 @@
 /** Runs real network nodes on loopback for the tests of daemon/net. */
 import { hex } from '../../../crdt/ids.ts';
 import type { ClusterId, NodeId } from '../../../crdt/ids.ts';
-import { defaultConfig } from '../../../daemon/config.ts';
-import type { Config } from '../../../daemon/config.ts';
-import { keyPairFromSeed } from '../../../daemon/crypto.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { defaultConfig } from '../../../daemon/base/config.ts';
+import type { Config } from '../../../daemon/base/config.ts';
+import { keyPairFromSeed } from '../../../daemon/base/crypto.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { PeerNetwork } from '../../../daemon/net/peer-network.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { eventually } from '../../await.ts';
 import type { NetworkLimits } from '../../../daemon/net/limits.ts';
 

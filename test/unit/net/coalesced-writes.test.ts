@@ -4,7 +4,7 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import { multiaddrConnectionPair } from '@libp2p/utils';
 import { expect, test } from 'vitest';
 import { noiseWithCoalescedWrites } from '../../../daemon/net/coalesced-writes.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { eventually } from '../../await.ts';
 import { bytes } from './cluster.ts';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { makeConfig } from '../../../daemon/config.ts';
+import { makeConfig } from '../../../daemon/base/config.ts';
 import { eventually } from '../../await.ts';
 import { bytes, meshed, TestCluster } from './cluster.ts';
 import type { TestNode } from './cluster.ts';

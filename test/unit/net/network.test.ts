@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { makeConfig } from '../../../daemon/config.ts';
+import { makeConfig } from '../../../daemon/base/config.ts';
 import { eventually } from '../../await.ts';
 import { addressOf, bytes, clusterB, meshed, TestCluster } from './cluster.ts';
 

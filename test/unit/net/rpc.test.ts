@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { makeConfig } from '../../../daemon/config.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { makeConfig } from '../../../daemon/base/config.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { eventually } from '../../await.ts';
 import { bytes, meshed, TestCluster } from './cluster.ts';
 import type { TestNode } from './cluster.ts';

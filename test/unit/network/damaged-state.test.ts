@@ -8,7 +8,7 @@ import { filesPlugin } from '../../../plugins/files/host/plugin.ts';
 import { firewallState, type State } from '../../../plugins/firewall/host/files.ts';
 import { keepOpened } from '../../../plugins/firewall/host/other-firewalls.ts';
 import { namesState } from '../../../plugins/names/host/state.ts';
-import { readState, StateFile } from '../../../plugins/shared/state.ts';
+import { readState, StateFile } from '../../../daemon/system/state.ts';
 import { sysctlsPlugin } from '../../../plugins/sysctls/daemon.ts';
 
 /** Null puts a directory in the place of the file. */

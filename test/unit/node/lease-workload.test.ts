@@ -7,7 +7,7 @@ import {
   type DriverOf,
 } from '../../../daemon/exclusive/workload.ts';
 import { storageControl } from '../../../daemon/exclusive/storage-readiness.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import { eventually } from '../../await.ts';
 
 const quiet = (): void => undefined;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { GuardCommand, GuardReply } from '../../../daemon/lease/guard-api.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import { pauseBy } from '../../../plugins/storage/operations/connect.ts';
 
 const quiet = (): void => undefined;

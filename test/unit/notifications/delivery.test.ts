@@ -8,7 +8,7 @@ import { urlError } from '../../../plugins/notifications/schema/channel-types.ts
 import { createReceivers, receiverPaths } from '../../testbed/receivers.mjs';
 import { messageWith } from './samples.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 async function listen(server: Server): Promise<string> {
   await once(server.listen(0, '127.0.0.1'), 'listening');

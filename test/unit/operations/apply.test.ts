@@ -15,7 +15,7 @@ import { serviceStatuses } from '../../../daemon/health/services/service-rows.ts
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';

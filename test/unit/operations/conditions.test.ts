@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import {
   evaluateInstance,
   evaluateService,

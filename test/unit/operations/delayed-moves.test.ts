@@ -12,7 +12,7 @@ import { statusOf } from '../../../daemon/health/status.ts';
 import { adviceOperations } from '../../../daemon/operations/planning/advice.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases/leases.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import { remainingInstances } from '../../../daemon/operations/hosts/remaining-instances.ts';
 

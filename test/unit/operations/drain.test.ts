@@ -7,7 +7,7 @@ import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { adviceOperations } from '../../../daemon/operations/planning/advice.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';

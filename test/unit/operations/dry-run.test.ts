@@ -1,6 +1,6 @@
 /** Tests the output of dry runs. test/property/dry-run.test.ts checks that real runs match it. */
 import { beforeEach, describe, expect, test } from 'vitest';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { allOperations } from '../../../daemon/operations/all-operations.ts';
 import type { OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';

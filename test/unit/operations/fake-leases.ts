@@ -3,7 +3,7 @@
  * commands.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { LeaseApi, YieldTerms } from '../../../daemon/exclusive/api.ts';
 import type {
   GuardCommand,

@@ -2,7 +2,7 @@
  * An in-memory NodeApi for testing operations. The document, views, plans and diffs are real, while hosts, facts and
  * replication state are set by the test. It uses no network, disk or signatures.
  */
-import { directCalls } from '../../../daemon/plugin-calls.ts';
+import { directCalls } from '../../../daemon/base/plugin-calls.ts';
 import { TrellisDocument } from '../../../crdt/document/document.ts';
 import { hex } from '../../../crdt/ids.ts';
 import type { ClusterId, Hash, HostId, NodeId, ObjectId, SessionId } from '../../../crdt/ids.ts';
@@ -14,8 +14,8 @@ import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { isOnline, type EnvView, type HostView } from '../../../crdt/model.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { buildEnvView } from '../../../crdt/view.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
-import type { ClusterError } from '../../../daemon/errors.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
+import type { ClusterError } from '../../../daemon/base/errors.ts';
 import type { Display } from '../../../daemon/trust/displays.ts';
 import type { LeaseApi } from '../../../daemon/exclusive/api.ts';
 import type {
@@ -32,7 +32,7 @@ import type {
   PastEdit,
   HypotheticalCluster,
 } from '../../../daemon/node-api.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import { rolloutsAfter } from '../../../daemon/plan/rollout/rollout-records.ts';
 import { decidedInputs } from '../../../daemon/plan/inputs.ts';
 import type { Grant, Holder } from '../../../daemon/plan/leases/leases.ts';
@@ -46,7 +46,7 @@ import type {
 } from '../../../daemon/operations/operation.ts';
 
 import { assertDescribed, assertMessageDescribed } from '../api/openapi-assertions.ts';
-import type { Problem } from '../../../daemon/health/problem.ts';
+import type { Problem } from '../../../daemon/base/problem.ts';
 import { publishedFact } from '../../../daemon/member/current-facts.ts';
 import { readFact, type Topic } from '../../../crdt/facts/topic.ts';
 import { Timers } from '../../../plugins/timers.ts';

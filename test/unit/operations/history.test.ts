@@ -7,7 +7,7 @@ import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import { seal } from '../../../crdt/records.ts';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type {
   ConflictRow,
   HistoryRow,

@@ -7,7 +7,7 @@ import type {
   MoveAnswer,
   LockTicket,
 } from '../../../daemon/operations/leases/lease-answers.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { forceActiveOperation } from '../../../daemon/operations/leases/force-active.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { lockOperations } from '../../../daemon/operations/leases/lock.ts';

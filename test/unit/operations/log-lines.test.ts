@@ -1,6 +1,6 @@
 /** Tests line-based logs: paging backward, selecting a run, and following across process exits. */
 import { beforeEach, expect, test } from 'vitest';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { logsOperations } from '../../../daemon/operations/logs/logs.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { findService, serviceNamed } from '../../../daemon/operations/services/named-service.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';

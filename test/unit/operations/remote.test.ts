@@ -7,8 +7,8 @@ import { decode, encode } from '../../../crdt/codec.ts';
 import type { HostId, NodeId } from '../../../crdt/ids.ts';
 import { openAs, seal } from '../../../crdt/records.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
-import { systemClock } from '../../../daemon/clock.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { Bus } from '../../../daemon/operations/bus.ts';
 import type { RemoteCaller } from '../../../daemon/operations/bus.ts';
@@ -18,7 +18,7 @@ import {
   createRemoteCaller,
   serveRemoteCalls,
 } from '../../../daemon/operations/remote.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { eventually } from '../../await.ts';
 import { meshed, TestCluster as Hosts } from '../net/cluster.ts';

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { ServiceChange } from '../../../crdt/plan.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import { statusOf } from '../../../daemon/health/status.ts';

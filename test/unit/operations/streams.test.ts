@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { DataDisk } from '../../../daemon/load/data-disks.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';

@@ -1,7 +1,7 @@
 /** Tests listing the events in a time range, and the timeline around a point in time. */
 import { beforeEach, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { MomentAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
 import { eventsOperations } from '../../../daemon/operations/overview/events.ts';
 import { momentOperations } from '../../../daemon/operations/overview/timeline.ts';

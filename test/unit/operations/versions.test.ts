@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { projectText } from '../../../daemon/compose/compose-export.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type {
   ProjectRollback,
   ProjectVersion,

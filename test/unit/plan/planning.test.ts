@@ -13,7 +13,7 @@ import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import type { StorageFiles } from '../../../crdt/facts/storage-files.ts';
 import { firstLevel, knownLevel } from '../../../crdt/levels.ts';
-import { defaultConfig } from '../../../daemon/config.ts';
+import { defaultConfig } from '../../../daemon/base/config.ts';
 import type { CommittedPlan, FactEntry } from '../../../daemon/node-api.ts';
 import { candidatesOf } from '../../../daemon/plan/leases/candidates.ts';
 import { emptyDynamics, type Holder } from '../../../daemon/plan/leases/leases.ts';

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import type { PlanHooks, RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import { renderPlugins } from '../../../daemon/plan/render-plugins.ts';
 import { planHookOwners, planHooks } from '../../../plugins/generated/plan.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { knownLevel } from '../../../crdt/levels.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { situationOf } from '../../../daemon/health/situation.ts';

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { formatWindows, parseWindows } from '../../../crdt/window-text.ts';
 import { isOpen, waitsUntilMs } from '../../../daemon/plan/schedule/windows.ts';
-import { isTimeZone, zoneOffset } from '../../../daemon/time-zones.ts';
+import { isTimeZone, zoneOffset } from '../../../daemon/base/time-zones.ts';
 
 const at = (iso: string) => ({ wallMs: Date.parse(iso), offsetOf: zoneOffset });
 const opens = (window: string, iso: string): string =>

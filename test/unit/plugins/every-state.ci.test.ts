@@ -11,7 +11,7 @@ import { registerHooks } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { readState, type StateDefinition } from '../../../plugins/shared/state.ts';
+import { readState, type StateDefinition } from '../../../daemon/system/state.ts';
 
 /** Add a state here only if nothing is lost with it. Any state in neither list must be reported. */
 const recomputed = new Set([

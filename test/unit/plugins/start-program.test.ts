@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { programOutput } from '../../../plugins/shared/start-program.ts';
+import { programOutput } from '../../../daemon/system/start-program.ts';
 
 test('passes binary input, and returns both outputs and the exit code', async () => {
   const input = Buffer.from([0, 255, 10]);

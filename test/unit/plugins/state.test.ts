@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { DamagedFiles } from '../../../daemon/health/alerts/damaged-files.ts';
-import { defineState, StateFile, type StateDefinition } from '../../../plugins/shared/state.ts';
+import { defineState, StateFile, type StateDefinition } from '../../../daemon/system/state.ts';
 
 const empty = { a: 0, b: 0 };
 

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { expect, test } from 'vitest';
 import { backoff, Timers } from '../../../plugins/timers.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
-import { defineState, StateFile } from '../../../plugins/shared/state.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
 import { getEventListeners } from 'node:events';
 

@@ -3,8 +3,8 @@
  * passwords.
  */
 import { expect, test } from 'vitest';
-import { systemClock } from '../../../daemon/clock.ts';
-import { silentLog } from '../../../daemon/logger.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { allOperations } from '../../../daemon/operations/all-operations.ts';
 import type { OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 import type { AuditEntry } from '../../../daemon/operations/audit/audit-line.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { DeploymentLogs } from '../../../daemon/projects/deployment-log.ts';
 import { measureData } from '../../../daemon/projects/measure-data.ts';
-import { Masker } from '../../../plugins/shared/masker.ts';
+import { Masker } from '../../../daemon/base/masker.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'trellis-deployments-'));
 afterAll(() => rmSync(dir, { recursive: true }));

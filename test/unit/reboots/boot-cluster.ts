@@ -1,7 +1,7 @@
 /** Hosts that check each other's boots with real keys and ledgers. They share one configuration, and see all facts at once. */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { hex, type NodeId } from '../../../crdt/ids.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
@@ -9,7 +9,7 @@ import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
 import type { AlertRow } from '../../../daemon/operations/overview/overview-answers.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import type { Clock, KeyPair, Storage } from '../../../daemon/ports.ts';
+import type { Clock, KeyPair, Storage } from '../../../daemon/base/ports.ts';
 import plugin from '../../../plugins/reboots/daemon.ts';
 import { createProof } from '../../../plugins/reboots/protocol/proof.ts';
 import type { Claim } from '../../../plugins/reboots/protocol/records.ts';

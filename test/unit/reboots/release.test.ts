@@ -7,7 +7,7 @@ import { session } from '../operations/fake-node.ts';
 import { BootCluster } from './boot-cluster.ts';
 import { encode } from '../../../crdt/codec.ts';
 import type { HostId, NodeId } from '../../../crdt/ids.ts';
-import { defaultConfig } from '../../../daemon/config.ts';
+import { defaultConfig } from '../../../daemon/base/config.ts';
 import { type BootsFact, bootsTopic } from '../../../plugins/reboots/status.ts';
 
 const noQuorum = expect.stringContaining('no quorum');

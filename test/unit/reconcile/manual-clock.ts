@@ -1,5 +1,5 @@
 /** A fake clock that advances only when the test calls `advance`. */
-import type { Clock, Timer } from '../../../daemon/ports.ts';
+import type { Clock, Timer } from '../../../daemon/base/ports.ts';
 
 export class ManualClock implements Clock {
   nowMs = 0;

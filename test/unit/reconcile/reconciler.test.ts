@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { DesiredView, ItemFailure, ReconcileOutcome } from '../../../plugins/api.ts';
-import { makeConfig } from '../../../daemon/config.ts';
+import { makeConfig } from '../../../daemon/base/config.ts';
 import { Reconciler } from '../../../daemon/reconcile/reconciler.ts';
 import { ManualClock, settled } from './manual-clock.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeEach, expect, test } from 'vitest';
-import { silentLog as log } from '../../../daemon/logger.ts';
+import { silentLog as log } from '../../../daemon/base/logger.ts';
 import { BlobStore } from '../../../daemon/store/blobs.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { convertImage } from '../../../daemon/operations/images/convert-image.ts';

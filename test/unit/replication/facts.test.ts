@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { seal, type FactRecord, type SignedBytes } from '../../../crdt/records.ts';
-import { makeConfig } from '../../../daemon/config.ts';
+import { makeConfig } from '../../../daemon/base/config.ts';
 import { Facts, type StoredFact } from '../../../daemon/replication/facts.ts';
 import { ClusterKit, type KitHost } from '../../cluster-kit.ts';
 import { SimCrypto } from '../../sim/sim-crypto.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { NodeId, ObjectId } from '../../../crdt/ids.ts';
 import { openAs } from '../../../crdt/records.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { createdTogether } from '../../../daemon/replication/history.ts';
 import { Disk, emptyInputs, kit, Peer, planOf, World, type Frame } from './replicas.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';

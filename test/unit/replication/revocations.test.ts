@@ -9,7 +9,7 @@ import type {
   RemovalRecord,
   SignedBytes,
 } from '../../../crdt/records.ts';
-import type { KeyPair } from '../../../daemon/ports.ts';
+import type { KeyPair } from '../../../daemon/base/ports.ts';
 import type { RevocationSubject } from '../../../daemon/replication/access/revocation-scope.ts';
 import { changesBy } from '../../../daemon/replication/changes-by.ts';
 import type { Entry } from '../../../daemon/replication/chain-entry.ts';

@@ -14,7 +14,7 @@ const sources = new Map(
     'daemon/docs/net.md': 'See `daemon/net/dial.ts`.',
     'daemon/main.ts': "import './net/dial.ts';\nimport './net/listen.ts';",
     'plugins/names/host/rules.ts': "import '../../shared/tools.ts';",
-    'plugins/shared/tools.ts': '',
+    'daemon/system/tools.ts': '',
     'test/fixtures/old/a.json': '{}',
     'test/testbed/cluster.ts': "const program = 'daemon/main.ts';",
     'test/testbed/image.ts': '',
@@ -53,7 +53,7 @@ describe('a changed file selects', () => {
   });
 
   test('the end-to-end tests of a plugin that imports it', () => {
-    expect(since('plugins/shared/tools.ts')).toEqual(e2e);
+    expect(since('daemon/system/tools.ts')).toEqual(e2e);
   });
 
   test.each([

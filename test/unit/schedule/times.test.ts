@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { readSchedule } from '../../../crdt/schedule/schedule.ts';
 import type { Schedule } from '../../../crdt/schedule/schedule.ts';
 import { nextTime } from '../../../daemon/plan/schedule/schedule-times.ts';
-import { zoneOffset } from '../../../daemon/time-zones.ts';
+import { zoneOffset } from '../../../daemon/base/time-zones.ts';
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;

@@ -1,7 +1,7 @@
 /** A fake cluster of two hosts for tests of secrets. Commands, documents and plans are real, and the vault is a map. */
 import { runCli } from '../../../daemon/cli/run.ts';
-import { systemClock } from '../../../daemon/clock.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import { renderView } from '../../../daemon/plan/render/render.ts';

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { SecretRef } from '../../../crdt/files/secrets.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { evaluateInstance } from '../../../daemon/health/services/conditions.ts';
 import { renderWithSecrets } from '../../../daemon/plan/files/file-content.ts';
 import { decidedHash } from '../../../daemon/replication/plans/plan-pointer.ts';

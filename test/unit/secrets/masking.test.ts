@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { maskError, maskPieces, maskState } from '../../../plugins/docker/logs/masking.ts';
 import { lineBytesMax, readLines } from '../../../plugins/docker/logs/output-lines.ts';
 import type { LogPiece } from '../../../plugins/docker/logs/output-lines.ts';
-import { Masker } from '../../../plugins/shared/masker.ts';
+import { Masker } from '../../../daemon/base/masker.ts';
 
 const value = 'pä$$ "word".*[1';
 const masker = new Masker([value, 'seven77', 'first line\r\nend\n  last line\n', 'line one']);

@@ -1,6 +1,6 @@
 /** Tests which variables the DNS hook gets from its secret, and how they reach it. */
 import { expect, test } from 'vitest';
-import { launch } from '../../../plugins/shared/launcher.ts';
+import { launch } from '../../../daemon/system/launcher.ts';
 import { parseHookVariables } from '../../../plugins/sites/service.ts';
 
 test('reads the credentials of common DNS clients, without expanding anything', () => {

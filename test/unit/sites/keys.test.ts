@@ -17,7 +17,7 @@ import {
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import type { MessageStream } from '../../../daemon/net/rpc.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const nowWallMs = Date.now();
 const authority = await createCertificateAuthority({

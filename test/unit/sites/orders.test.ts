@@ -12,7 +12,7 @@ import { Orders } from '../../../plugins/sites/certificates/orders.ts';
 import { certificateStatuses } from '../../../plugins/sites/certificates/status.ts';
 import { CertificateStore, claimOf } from '../../../plugins/sites/certificates/store.ts';
 import { certificateProblems } from '../../../plugins/sites/certificates/alerts.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { WithLease } from '../../../daemon/exclusive/hold.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
@@ -20,7 +20,7 @@ import { MockAcmeServer, lifeMs } from './mock-acme-server.ts';
 import type { Credential } from '../../../plugins/secrets-api.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 const id = 'acme/192.0.2.7';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import type { Run } from '../../../daemon/cli/spec.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import { run } from '../../../plugins/storage/cli/read.ts';
 import { archiveIn } from '../../../plugins/storage/host/quarantined-files.ts';
 

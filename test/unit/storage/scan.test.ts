@@ -16,7 +16,7 @@ import {
   scanAtRest,
   scanTree,
 } from '../../../plugins/storage/host/rsync/scan.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 const timers = new Timers(systemClock);

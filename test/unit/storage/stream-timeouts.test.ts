@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { streamPair } from '../../conformance/storage/two-hosts.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { withTimeouts } from '../../../plugins/storage/host/wire.ts';
 

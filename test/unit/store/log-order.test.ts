@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import { FileStorage } from '../../../daemon/store/file-storage.ts';
 
 test('a write issued right after the previous one becomes durable is also persisted', async () => {

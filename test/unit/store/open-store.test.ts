@@ -4,9 +4,9 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { systemClock } from '../../../daemon/clock.ts';
-import { silentLog } from '../../../daemon/logger.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { openStore } from '../../../daemon/store/open-store.ts';
 import type { Store } from '../../../daemon/store/open-store.ts';
 
@@ -145,7 +145,7 @@ test('a deleted log or file is reported as missing', async () => {
 test('every acknowledged record survives kill -9 under load', async () => {
   const script = `
     import { FileStorage } from '${new URL('../../../daemon/store/file-storage.ts', import.meta.url).href}';
-    import { silentLog } from '${new URL('../../../daemon/logger.ts', import.meta.url).href}';
+    import { silentLog } from '${new URL('../../../daemon/base/logger.ts', import.meta.url).href}';
     const storage = new FileStorage(process.argv[1], silentLog);
     let n = 0;
     const more = () => { const i = n++; storage.append('l', new Uint8Array(Buffer.from(String(i).repeat(40))), (error) => {

@@ -3,13 +3,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { silentLog } from '../../../daemon/logger.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
 import type { TaskCommand } from '../../../plugins/tasks/answers.ts';
 import { TaskRunner } from '../../../plugins/tasks/runner.ts';
 import { eventually } from '../../await.ts';
 import { damages } from './damages.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
 
 const dir = mkdtempSync(join(tmpdir(), "trellis task's-"));
 const runners: TaskRunner[] = [];

@@ -1,11 +1,11 @@
 /** An in-memory cluster with the daemon's real roster, used as the fixture for the trust tests. */
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
-import { systemClock } from '../../../daemon/clock.ts';
-import { keyPairFromSeed, systemCrypto } from '../../../daemon/crypto.ts';
-import { silentLog } from '../../../daemon/logger.ts';
-import type { KeyPair } from '../../../daemon/ports.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import { keyPairFromSeed, systemCrypto } from '../../../daemon/base/crypto.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
+import type { KeyPair } from '../../../daemon/base/ports.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { knownOf } from '../../../daemon/replication/access/revocation-scope.ts';
 import { Roster } from '../../../daemon/replication/access/roster.ts';
 import { bootstrapCluster } from '../../../daemon/trust/authority.ts';

@@ -2,11 +2,11 @@
 import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { hex, type HostId, type NodeId } from '../../../crdt/ids.ts';
 import { consentBytes } from '../../../crdt/records.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { InvitedHost } from '../../../daemon/operations/cluster/invite-answers.ts';
 import { invitedHosts } from '../../../daemon/operations/cluster/invite.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import { proofOfCode } from '../../../daemon/trust/invites.ts';
 import { JoinProgress, progressTopic } from '../../../daemon/trust/join-progress.ts';
 import type { Admission } from '../../../daemon/trust/join-server.ts';

@@ -5,9 +5,9 @@ import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest
 import { type NodeId, hex } from '../../../crdt/ids.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { consentBytes, open, openAs, seal } from '../../../crdt/records.ts';
-import type { ClusterError } from '../../../daemon/errors.ts';
-import { silentLog } from '../../../daemon/logger.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { ClusterError } from '../../../daemon/base/errors.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 import { ApiCertificate } from '../../../daemon/trust/api-certificate.ts';
 import { memberCertificateLifeMs, renewBeforeMs } from '../../../daemon/trust/certificates.ts';
 import { proofOfCode } from '../../../daemon/trust/invites.ts';
@@ -16,7 +16,7 @@ import { readIssuingKey, writeIssuingKey } from '../../../daemon/trust/issuing-k
 import { join, postToPeer } from '../../../daemon/trust/join-client.ts';
 import type { Joined, JoinOptions } from '../../../daemon/trust/join-client.ts';
 import { proofOf } from '../../../daemon/trust/proof.ts';
-import { version } from '../../../daemon/version.ts';
+import { version } from '../../../daemon/base/version.ts';
 import { startWorld } from '../api/world.ts';
 import type { World } from '../api/world.ts';
 import { newCluster, newHost, rosterOf } from './cluster.ts';

@@ -2,11 +2,11 @@
 import { afterEach, expect, test } from 'vitest';
 import { openAs, seal } from '../../../crdt/records.ts';
 import type { AnyRecord, SignedBytes } from '../../../crdt/records.ts';
-import { defaultConfig } from '../../../daemon/config.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
-import { silentLog } from '../../../daemon/logger.ts';
-import type { Timer } from '../../../daemon/ports.ts';
-import { systemRandom } from '../../../daemon/random.ts';
+import { defaultConfig } from '../../../daemon/base/config.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
+import { silentLog } from '../../../daemon/base/logger.ts';
+import type { Timer } from '../../../daemon/base/ports.ts';
+import { systemRandom } from '../../../daemon/base/random.ts';
 import { encodeMessage } from '../../../daemon/replication/wire.ts';
 import { fetchRoster } from '../../../daemon/member/roster-recovery.ts';
 import type { RosterRecoveryOptions } from '../../../daemon/member/roster-recovery.ts';

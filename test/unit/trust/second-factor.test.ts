@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { OperatorRecord } from '../../../crdt/records.ts';
-import { systemClock } from '../../../daemon/clock.ts';
-import type { ClusterError } from '../../../daemon/errors.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import type { ClusterError } from '../../../daemon/base/errors.ts';
 import {
   CodeVerifier,
   recoveryCodes,

@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
-import { StateFile } from '../../../plugins/shared/state.ts';
+import { StateFile } from '../../../daemon/system/state.ts';
 import { RegistryClient, RegistryMemory } from '../../../plugins/updates/registry-client.ts';
 import { checkDaily, checkState } from '../../../plugins/updates/schedule.ts';
 import { declaredMajors, newerTags } from '../../../plugins/updates/versions.ts';

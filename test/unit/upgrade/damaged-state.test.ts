@@ -18,7 +18,7 @@ import { updateState } from '../../../plugins/metal/systems/updater.ts';
 import { VaultFiles } from '../../../plugins/secrets/vault/vault-files.ts';
 import { stepState } from '../../../plugins/upgrade/agent/agent.ts';
 import { damages } from '../tasks/damages.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { fileKeyOf } from '../../../plugins/secrets/vault/age.ts';
 import { ImageRecord } from '../../../plugins/storage/host/btrfs/images.ts';
 import { workDirectory } from '../../../plugins/storage/host/files.ts';

@@ -1,9 +1,9 @@
 /** Runs `btrfs` and the other programs that snapshot replication needs. */
 import { lstat } from 'node:fs/promises';
-import { runTool } from '../../../shared/tools.ts';
-import type { Launch } from '../../../shared/launcher.ts';
+import { runTool } from '../../../../daemon/system/tools.ts';
+import type { Launch } from '../../../../daemon/system/launcher.ts';
 import { plainEnv } from '../programs.ts';
-import { orNull } from '../../../shared/system-calls.ts';
+import { orNull } from '../../../../daemon/base/system-calls.ts';
 
 /** The default command timeout. Commands that process all of a storage's data have none. */
 const commandTimeoutMs = 600_000;

@@ -2,8 +2,8 @@
 import type { HostId } from '../../../../crdt/ids.ts';
 import type { StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
 import type { StorageParts } from '../replicator.ts';
-import { diskSpaceAt } from '../../../shared/disk-usage.ts';
-import { reasonOf } from '../../../shared/reason.ts';
+import { diskSpaceAt } from '../../../../daemon/system/disk-usage.ts';
+import { reasonOf } from '../../../../daemon/base/error-reason.ts';
 import {
   isPermanent,
   recentCount,

@@ -1,7 +1,7 @@
 /** Detects when a service that uses a storage gets a different image, which triggers a snapshot. */
 import { join } from 'node:path';
 import type { DesiredInstance } from '../../../api.ts';
-import { writeIfChanged, readText } from '../../../shared/atomic-file.ts';
+import { writeIfChanged, readText } from '../../../../daemon/system/atomic-file.ts';
 import { workDirectory } from '../files.ts';
 import { mountsPath } from '../uses.ts';
 

@@ -1,12 +1,12 @@
 /** Copies between a plain directory and a subvolume, and verifies the result. */
 import { join } from 'node:path';
-import { formatBytes } from '../../../shared/sizes.ts';
+import { formatBytes } from '../../../../daemon/base/sizes.ts';
 import type { StorageParts } from '../replicator.ts';
 import { whileSpaceLasts } from '../disk-space.ts';
 import { localOptions } from '../rsync/copy.ts';
 import { isSubvolume, noTimeoutMs, run, syncFileSystem } from './commands.ts';
 import type { Subvolumes } from './subvolumes.ts';
-import { bytesIn } from '../../../shared/disk-usage.ts';
+import { bytesIn } from '../../../../daemon/system/disk-usage.ts';
 
 interface Parts extends Pick<StorageParts, 'context' | 'stopped'> {
   readonly status: { progress: string | null };

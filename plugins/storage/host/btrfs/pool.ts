@@ -9,13 +9,13 @@
  */
 import { mkdir, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { formatBytes } from '../../../shared/sizes.ts';
+import { formatBytes } from '../../../../daemon/base/sizes.ts';
 import { defaultPoolDirectory } from '../../../storage-api.ts';
 import { Disks, mountAt } from '../../../shared/disks.ts';
 import { exists, removeIfEmpty } from '../files.ts';
-import { oneAtATime } from '../../../shared/one-at-a-time.ts';
+import { oneAtATime } from '../../../../daemon/base/one-at-a-time.ts';
 import { NoRoomError } from '../disk-space.ts';
-import { diskSpaceAt } from '../../../shared/disk-usage.ts';
+import { diskSpaceAt } from '../../../../daemon/system/disk-usage.ts';
 import { run, runScript } from './commands.ts';
 import { setFstabEntry } from '../../../shared/fstab.ts';
 import { readFileSync } from 'node:fs';

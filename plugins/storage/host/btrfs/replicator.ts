@@ -19,7 +19,7 @@ import { permanentSnapshotsMax, snapshotId, type KeepReason, type Snapshot } fro
 import { SnapshotStandby } from './standby.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { copyVerified, prepareImport } from './import.ts';
-import { orNull } from '../../../shared/system-calls.ts';
+import { orNull } from '../../../../daemon/base/system-calls.ts';
 import type { StorageFactRow } from '../../../../crdt/facts/storage-fact.ts';
 
 export interface ListedSnapshot extends Snapshot {

@@ -2,7 +2,7 @@
  * Snapshot replication on a standby: receives the primary's next snapshot, which becomes the replica once it is on
  * disk.
  */
-import { formatBytes } from '../../../shared/sizes.ts';
+import { formatBytes } from '../../../../daemon/base/sizes.ts';
 import { copyFailed } from '../copy-error.ts';
 import type { PullKind, StorageParts } from '../replicator.ts';
 import { whileSpaceLasts } from '../disk-space.ts';

@@ -16,7 +16,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readlink, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { runTool } from '../../../shared/tools.ts';
+import { runTool } from '../../../../daemon/system/tools.ts';
 import { Quarantine } from '../quarantine.ts';
 import { mountAt } from '../../../shared/disks.ts';
 import {
@@ -32,7 +32,7 @@ import { setFstabEntry } from '../../../shared/fstab.ts';
 import { Pool } from './pool.ts';
 import { isPermanent, parseSnapshot, type Snapshot } from './snapshots.ts';
 import { locate } from './support.ts';
-import { orNull } from '../../../shared/system-calls.ts';
+import { orNull } from '../../../../daemon/base/system-calls.ts';
 
 /** Marks an incomplete snapshot. Labels cannot contain this suffix. */
 const partialSuffix = '+partial';

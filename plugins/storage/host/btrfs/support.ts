@@ -2,7 +2,7 @@
 import { dirname } from 'node:path';
 import type { PluginContext } from '../../../api.ts';
 import { btrfsProblem } from '../../../shared/btrfs-problem.ts';
-import { reasonOf } from '../../../shared/reason.ts';
+import { reasonOf } from '../../../../daemon/base/error-reason.ts';
 import { Disks } from '../../../shared/disks.ts';
 import { Pool } from './pool.ts';
 

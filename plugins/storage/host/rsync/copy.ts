@@ -20,7 +20,7 @@ import {
   type CopyRequest,
 } from '../wire.ts';
 import { killedExit, missingExit, plainEnv } from '../programs.ts';
-import { startProgram, type StartedProgram } from '../../../shared/start-program.ts';
+import { startProgram, type StartedProgram } from '../../../../daemon/system/start-program.ts';
 
 /** The relay script's file descriptors for data from and to the other host. */
 const relayIn = 3;

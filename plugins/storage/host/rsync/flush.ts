@@ -9,10 +9,10 @@
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { stampStepMs } from './scan.ts';
-import { programOutput } from '../../../shared/start-program.ts';
+import { programOutput } from '../../../../daemon/system/start-program.ts';
 import { plainEnv } from '../programs.ts';
 import { noTimeoutMs, syncFileSystem } from '../btrfs/commands.ts';
-import { orNull } from '../../../shared/system-calls.ts';
+import { orNull } from '../../../../daemon/base/system-calls.ts';
 
 /** The maximum number of changed files to flush individually. With more, flushing the whole file system is faster. */
 const filesMax = 32;

@@ -3,8 +3,8 @@
  * that predates snapshots.
  */
 import { join } from 'node:path';
-import { reasonOf } from '../../../shared/reason.ts';
-import { formatBytes } from '../../../shared/sizes.ts';
+import { reasonOf } from '../../../../daemon/base/error-reason.ts';
+import { formatBytes } from '../../../../daemon/base/sizes.ts';
 import { copyFailed, notActive } from '../copy-error.ts';
 import { NoRoomError } from '../disk-space.ts';
 import { DirectoryIdentity } from '../directory-identity.ts';

@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, utimes } from 'node:fs/promises';
 import type { Timers } from '../../../timers.ts';
-import { orNull } from '../../../shared/system-calls.ts';
+import { orNull } from '../../../../daemon/base/system-calls.ts';
 
 /** The maximum number of entries per storage. With more, scanning once a second would be too expensive. */
 const entriesMax = 200_000;

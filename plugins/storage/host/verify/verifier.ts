@@ -3,8 +3,8 @@
  * primary may be the damaged side. The host then has no replica until replication has copied all data again.
  */
 import { type Verification, verificationShape } from '../../../../crdt/facts/storage-fact.ts';
-import { oneAtATime } from '../../../shared/one-at-a-time.ts';
-import { reasonOf } from '../../../shared/reason.ts';
+import { oneAtATime } from '../../../../daemon/base/one-at-a-time.ts';
+import { reasonOf } from '../../../../daemon/base/error-reason.ts';
 import { SnapshotReplicator } from '../btrfs/replicator.ts';
 import type { StorageStream } from '../ports.ts';
 import type { Replicator, StorageParts } from '../replicator.ts';
@@ -14,8 +14,8 @@ import { compareReplica, type Comparison } from './compare.ts';
 import { z } from 'zod';
 import { join } from 'node:path';
 import type { Parsed } from '../../../../crdt/shapes.ts';
-import { defineState, readState } from '../../../shared/state.ts';
-import { writeDurably } from '../../../shared/atomic-file.ts';
+import { defineState, readState } from '../../../../daemon/system/state.ts';
+import { writeDurably } from '../../../../daemon/system/atomic-file.ts';
 import { workDirectory } from '../files.ts';
 import { deleteSubvolumes } from '../btrfs/commands.ts';
 import { copyFailed, notActive } from '../copy-error.ts';

@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream';
 import { readJsonLines } from '../../../../daemon/api/lines.ts';
 import type { ApiContext } from '../../../../daemon/api/context.ts';
 import type { Api } from '../../../../daemon/api/create-api.ts';
-import { asClusterError, ClusterError, errorTable } from '../../../../daemon/errors.ts';
+import { asClusterError, ClusterError, errorTable } from '../../../../daemon/base/errors.ts';
 import { toWireError } from '../../../../daemon/operations/wire-error.ts';
 import { introducePath } from '../../../../daemon/trust/introduce.ts';
 import { joinPath } from '../../../../daemon/trust/join-wire.ts';

@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import { promisify } from 'node:util';
-import type { CommandResult } from '../../../../plugins/shared/launcher.ts';
+import type { CommandResult } from '../../../../daemon/system/launcher.ts';
 import { current, SimProcess, systemError } from '../kernel.ts';
 import { programs, type Invocation } from '../programs.ts';
 import { packFile } from '../tar.ts';

@@ -1,5 +1,5 @@
 /** Starts programs directly, because simulated machines have no shell. */
-import type { CommandResult, Launch } from '../../../../plugins/shared/launcher.ts';
+import type { CommandResult, Launch } from '../../../../daemon/system/launcher.ts';
 import { spawn } from './child-process.ts';
 
 export function launch(

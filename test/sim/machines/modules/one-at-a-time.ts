@@ -1,5 +1,5 @@
 /** Gives each process a queue of its own, because a queue in a module's variable would be shared by all machines. */
-import * as real from '../../../../plugins/shared/one-at-a-time.ts';
+import * as real from '../../../../daemon/base/one-at-a-time.ts';
 import { current, type SimProcess } from '../kernel.ts';
 
 type Queue = ReturnType<typeof real.oneAtATime>;

@@ -1,7 +1,7 @@
 /** The build of the current process. A machine without an installed release runs the source. */
 import { dirname } from 'node:path';
-import type { Build } from '../../../../daemon/running-build.ts';
-import { version } from '../../../../daemon/version.ts';
+import type { Build } from '../../../../daemon/base/running-build.ts';
+import { version } from '../../../../daemon/base/version.ts';
 import { current } from '../kernel.ts';
 
 export function runningBuild(): Build {

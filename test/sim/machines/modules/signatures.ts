@@ -1,6 +1,6 @@
 /** Signs with the simulator's cheap signatures. The public keys are real, because the vault encrypts to them. */
-import * as real from '../../../../daemon/crypto.ts';
-import type { Crypto, KeyPair } from '../../../../daemon/ports.ts';
+import * as real from '../../../../daemon/base/crypto.ts';
+import type { Crypto, KeyPair } from '../../../../daemon/base/ports.ts';
 import { signature, SimCrypto } from '../../sim-crypto.ts';
 
 const cheap = new SimCrypto();

@@ -3,9 +3,9 @@
  * double the CPU time of a transfer if it were always on. See ADR 49.
  */
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
-import type { Timers } from '../plugins/timers.ts';
+import type { Timers } from '../../plugins/timers.ts';
 import { flushCompileCache } from 'node:module';
-import { unlessFailing } from '../plugins/shared/system-calls.ts';
+import { unlessFailing } from './system-calls.ts';
 
 const checkMs = 4_000;
 /** The heap is trimmed when it has grown by this factor. */

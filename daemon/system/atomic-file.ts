@@ -3,7 +3,7 @@ import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
-import { orNull } from './system-calls.ts';
+import { orNull } from '../base/system-calls.ts';
 
 /** Reads a text file, or returns null if it does not exist. */
 export async function readText(path: string): Promise<string | null> {

@@ -5,7 +5,7 @@
  * with {placeholders} filled in from `details`. Codes are never reused, so a retired code stays listed in
  * `retiredCodes`. A test compares the error reference in the manual with this table.
  */
-import { isLoginProblem } from '../crdt/reason.ts';
+import { isLoginProblem } from '../../crdt/reason.ts';
 
 export interface ErrorKind {
   readonly exit: 1 | 2 | 3 | 4 | 5;

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as breathe } from 'node:timers/promises';
-import { unlessGone } from './system-calls.ts';
+import { unlessGone } from '../base/system-calls.ts';
 
 export interface Cgroup {
   readonly isV2: boolean;

@@ -1,5 +1,5 @@
 /** How the core calls a plugin's hook on a timer or for a view, where an error must not spread. */
-import type { Problem } from './health/problem.ts';
+import type { Problem } from './problem.ts';
 
 export interface HookResult<T> {
   /** If the hook has failed, this is its last result, if it ever had one. */

@@ -1,4 +1,4 @@
-import { ClusterError } from '../errors.ts';
+import { ClusterError } from './errors.ts';
 
 /** Returns the only object that matches what a user typed. Throws NOT_FOUND, or AMBIGUOUS with the matches' IDs. */
 export function onlyMatch<T>(

@@ -1,6 +1,6 @@
 /** Maps the volumes that an image declares to directories in the service's storage. No side effects. */
 import { posix } from 'node:path';
-import type { DesiredInstance, DesiredMount } from '../api.ts';
+import type { DesiredInstance, DesiredMount } from '../../plugins/api.ts';
 
 /**
  * Returns storage mounts for an image's VOLUME paths. A path below an existing storage mount is kept in that storage.

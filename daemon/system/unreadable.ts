@@ -1,9 +1,9 @@
 /** Builds a readable error message for a user-specified file that cannot be read. */
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import { ClusterError, reasonOf } from '../errors.ts';
-import { suggest } from './suggest.ts';
-import { unlessFailing } from '../../plugins/shared/system-calls.ts';
+import { ClusterError, reasonOf } from '../base/errors.ts';
+import { suggest } from '../base/suggest.ts';
+import { unlessFailing } from '../base/system-calls.ts';
 
 const siblingFilesMax = 1_000;
 

@@ -5,7 +5,7 @@
  * through these ports. Production implementations are in `net/`, `store/` and `clock.ts`, and the simulator's are in
  * `test/sim/`. The same conformance suite tests both.
  */
-import type { NodeId } from '../crdt/ids.ts';
+import type { NodeId } from '../../crdt/ids.ts';
 
 export interface Timer {
   /** Cancels the timer so that it never fires. Safe to call more than once. */

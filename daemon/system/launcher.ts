@@ -8,7 +8,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import type { Readable, Writable } from 'node:stream';
 import { keepDomainLine } from './selinux.ts';
-import { sendSignal } from './system-calls.ts';
+import { sendSignal } from '../base/system-calls.ts';
 
 export interface Launch {
   /** The command's standard input, as complete lines. */

@@ -4,7 +4,7 @@
  */
 import { createPrivateKey, createPublicKey, hash, sign, verify, type KeyObject } from 'node:crypto';
 import type { Crypto, KeyPair } from './ports.ts';
-import { unlessFailing } from '../plugins/shared/system-calls.ts';
+import { unlessFailing } from './system-calls.ts';
 
 /** DER prefixes that wrap a raw Ed25519 seed as PKCS #8 (RFC 8410) and a raw public key as SPKI. */
 const pkcs8Prefix = Buffer.from('302e020100300506032b657004220420', 'hex');

@@ -1,7 +1,7 @@
 /** Time zone lookups that use the runtime's built-in time zone data. */
-import { isZoneAbbreviation } from '../crdt/window-text.ts';
-import type { ZoneOffset } from './plan/schedule/local-time.ts';
-import { unlessFailing } from '../plugins/shared/system-calls.ts';
+import { isZoneAbbreviation } from '../../crdt/window-text.ts';
+import type { ZoneOffset } from '../plan/schedule/local-time.ts';
+import { unlessFailing } from './system-calls.ts';
 
 /** Caches one formatter per time zone, because creating one is slow. Null marks an unknown zone. */
 const formats = new Map<string, Intl.DateTimeFormat | null>();

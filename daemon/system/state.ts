@@ -4,10 +4,10 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ZodType } from 'zod';
 import { parseAs, type Parsed } from '../../crdt/shapes.ts';
-import { PluginError, type StatePlace } from '../api.ts';
+import { PluginError, type StatePlace } from '../../plugins/api.ts';
 import { writeFileAtomic } from './atomic-file.ts';
-import { oneAtATime } from './one-at-a-time.ts';
-import { reasonOf } from './reason.ts';
+import { oneAtATime } from '../base/one-at-a-time.ts';
+import { reasonOf } from '../base/error-reason.ts';
 
 export interface StateDefinition<State> {
   /** The path below the state directory. */

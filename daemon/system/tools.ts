@@ -1,8 +1,8 @@
 /** Runs the host's programs with limits on time and output. User input never becomes part of a shell script. */
-import { PluginError } from '../api.ts';
+import { PluginError } from '../../plugins/api.ts';
 import { launch, type Launch, type CommandResult } from './launcher.ts';
 import { installCommand } from './packages.ts';
-import { timeoutFactor } from './timeout-factor.ts';
+import { timeoutFactor } from '../base/timeout-factor.ts';
 
 export interface ToolResult extends CommandResult {
   readonly isMissing: boolean;
