@@ -7,7 +7,7 @@ import { homedir, hostname } from 'node:os';
 import { parseArgs } from 'node:util';
 import { makeClient } from './cli/client.ts';
 import { systemClock } from './base/clock.ts';
-import { Daemon } from './daemon.ts';
+import { Daemon } from './process/daemon.ts';
 import { asClusterError, ClusterError, errorTable, reasonOf } from './base/errors.ts';
 import { stopContainers } from './exclusive/stop-containers.ts';
 import { formatJournalLine, isJournalStream, type LogLevel } from './base/journal.ts';

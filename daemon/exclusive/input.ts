@@ -14,7 +14,7 @@ import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { LeaseDesiredInput } from './desired.ts';
 import type { HostLeaseFact } from './facts.ts';
-import type { TrellisNode } from '../node.ts';
+import type { TrellisNode } from '../member/node/node.ts';
 import type { NodeApi } from '../node-api.ts';
 import { holdersOf, isHeld } from '../plan/leases/holders.ts';
 import { reportedInstances } from '../plan/reported.ts';

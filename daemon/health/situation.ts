@@ -3,7 +3,7 @@
  * the live stream.
  */
 import type { ClusterError } from '../base/errors.ts';
-import { hostNames } from '../host-names.ts';
+import { hostNames } from '../member/host-names.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { NodeApi } from '../node-api.ts';
 import { zoneOffset } from '../base/time-zones.ts';

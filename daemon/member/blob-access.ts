@@ -8,7 +8,7 @@ import type { Hash, NodeId } from '../../crdt/ids.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import { referencedBlobs } from '../../plugins/docker/images/manifest.ts';
 import type { PastEdit } from '../node-api.ts';
-import type { TrellisNode } from '../node.ts';
+import type { TrellisNode } from './node/node.ts';
 import { usedFiles } from './blob-collection.ts';
 import type { BlobStore } from '../store/blobs.ts';
 

@@ -19,7 +19,7 @@ import { envDoc, removedError } from './operation.ts';
 import { notFound } from '../base/only-match.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
 import { valueAt, invalidParams } from './param-errors.ts';
-import type { AuditEntry } from './audit/audit-line.ts';
+import type { AuditEntry } from '../member/audit/audit-line.ts';
 import {
   assertCanActIn,
   assertExists,

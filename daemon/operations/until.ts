@@ -2,7 +2,7 @@
 import type { Hash } from '../../crdt/ids.ts';
 import { waitMsDefault, waitMsMax } from '../cli/flags.ts';
 import { ClusterError, type ErrorDetails } from '../base/errors.ts';
-import { hostNames } from '../host-names.ts';
+import { hostNames } from '../member/host-names.ts';
 import { nodeOf, refuseRemoved, type OperationContext } from './operation.ts';
 import { roundedSeconds } from '../base/format-time.ts';
 

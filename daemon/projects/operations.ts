@@ -9,7 +9,7 @@ import { definedFields } from '../base/defined.ts';
 import { deploymentCommands as commands } from '../cli/commands/deployments.ts';
 import { waitMsMax } from '../cli/flags.ts';
 import { ClusterError, invalid, reasonOf, refuse } from '../base/errors.ts';
-import { hostNames } from '../host-names.ts';
+import { hostNames } from '../member/host-names.ts';
 import { callOf } from '../operations/call.ts';
 import { storageNotFound } from '../operations/data/replicas.ts';
 import { handle, type ParamsOf } from '../operations/handle.ts';

@@ -1,6 +1,6 @@
 /** Alerts, and the results of `doctor`. */
 export { alertsOfAll } from '../health/alerts/alert.ts';
-export { startGuardAdvice } from '../health/alerts/log-location.ts';
+export { startGuardAdvice } from '../member/problems/log-location.ts';
 export {
   bad,
   good,

@@ -1,4 +1,4 @@
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { accountsPlugin } from './host/plugin.ts';
 import { accountOperations } from './operations/accounts.ts';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setFloatingAddresses } from '../../daemon/sdk/network.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import commands from './commands.ts';
 import { recordedAddresses, RunningAddresses } from './host/plugin.ts';
 import { addressOperations } from './operations.ts';

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { importedDirectories } from '../../crdt/compose/imported-paths.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
 import { servicesOfProject } from '../../daemon/sdk/services.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';

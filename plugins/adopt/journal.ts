@@ -11,7 +11,7 @@ import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import type { Symptom } from '../../daemon/base/problem.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../api.ts';
 import { reasonOf } from '../../daemon/base/error-reason.ts';

@@ -1,5 +1,5 @@
 /** Backs storage up to restic repositories. */
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { agentKey, BackupAgent, loadActions } from './tasks/agent.ts';
 import { backupOperations } from './operations/backups.ts';
 import { repositoryOperations } from './operations/repositories.ts';

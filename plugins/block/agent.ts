@@ -7,7 +7,7 @@ import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import { resolveProfile } from '../../daemon/sdk/leases.ts';
 import { sendRequest, serveRequests } from '../../daemon/sdk/network.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { PluginContext } from '../api.ts';
 import { reasonOf } from '../../daemon/base/error-reason.ts';
 import type { Eligibility, LeasedStorage } from '../storage-api.ts';

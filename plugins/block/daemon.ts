@@ -1,5 +1,5 @@
 import type { ObjectId } from '../../crdt/ids.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { volumeDriver, type VolumeDriver } from '../storage-api.ts';
 import type { BlockAgent } from './agent.ts';
 import { poolOperations } from './operations/pools.ts';

@@ -1,7 +1,7 @@
 /** This host's pools. It alone decides on reservations, and on who may use a copy. */
 import { randomBytes } from 'node:crypto';
 import type { NodeId } from '../../crdt/ids.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
 import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { formatSize } from './format.ts';

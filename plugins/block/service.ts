@@ -6,7 +6,7 @@ import { listed } from '../../crdt/listed.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { HostTools } from '../../daemon/sdk/operations.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { IscsiVolumeRow } from './answers.ts';
 import type { OpenCopy } from './attachment.ts';
 import { chooseCopies } from './choose-copies.ts';

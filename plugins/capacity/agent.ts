@@ -1,5 +1,5 @@
 /** Drives sampling, scaling and renting on one host. It is loaded only once the environment uses one of them. */
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { Sampler } from './scaling/sampler.ts';
 import { Scaler } from './scaling/scaler.ts';
 import { Manager } from './renting/manager.ts';

@@ -1,4 +1,4 @@
-import { definePlugin, type HostContext } from '../../daemon/plugin.ts';
+import { definePlugin, type HostContext } from '../../daemon/process/plugin.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { capacityTopic } from './fact.ts';
 import type { CapacityAgent } from './agent.ts';

@@ -7,7 +7,7 @@ import type { Operation, OperationContext } from '../../daemon/operations/operat
 import { nodeOf, sessionOf } from '../../daemon/operations/operation.ts';
 import { demands } from './scaling/demand.ts';
 import { rentingRoles } from './status.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { PluginKey } from '../api.ts';
 import { providerForm } from '../../crdt/kinds/provider.ts';
 import type { Provider } from '../../crdt/objects.ts';

@@ -1,5 +1,5 @@
 /** Runs checks on hosts. */
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { agentKey, CheckAgent } from './agent/agent.ts';
 import { checkOperations } from './operations.ts';
 import { checksTopic } from './report.ts';

@@ -1,5 +1,5 @@
 /** Finds machines that were started from a copy of a member's disk, and keeps them out of the cluster. */
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { cloneOperations } from './operations.ts';
 import { renewRandomPool } from './random-pool.ts';
 import { startReporting } from './reporter.ts';

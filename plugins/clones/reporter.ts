@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { hex } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import { stopContainers } from '../../daemon/sdk/member.ts';
-import type { QuarantineContext } from '../../daemon/plugin.ts';
+import type { QuarantineContext } from '../../daemon/process/plugin.ts';
 import {
   formatHardware,
   needsQuarantine,

@@ -4,7 +4,7 @@ import { unhex } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { LatestFile, updateMachine } from '../../daemon/sdk/store.ts';
 import type { PluginKey } from '../api.ts';
 import { contactsOf, contactsState } from './contacts.ts';

@@ -20,7 +20,7 @@ import type { BackupAnswer } from './answers.ts';
 import { writeArchive } from './archive.ts';
 import { countsOf, type Contents } from './contents.ts';
 import { awaitedHosts } from './restored-hosts.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 
 /** Settings that describe the hosts or the operation of this cluster, and would be wrong in another. */
 const localSettings = [

@@ -5,7 +5,7 @@ import { callOf, handle, runOn, selfHost } from '../../daemon/sdk/operations.ts'
 import { memberOf } from '../../daemon/operations/operation.ts';
 import { isPlanStale } from '../../daemon/sdk/edits.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import commands from './commands.ts';
 import { ClusterBackups, clusterBackupsKey } from './daily.ts';

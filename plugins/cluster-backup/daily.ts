@@ -8,7 +8,7 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import { isoOf } from '../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { PluginKey } from '../api.ts';
 import { backupsKey } from '../backups/service.ts';
 import { vaultKey } from '../secrets/service.ts';

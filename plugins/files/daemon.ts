@@ -1,4 +1,4 @@
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { filesPlugin } from './host/plugin.ts';
 import { filesOperations } from './operations/files.ts';
 

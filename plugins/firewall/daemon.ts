@@ -1,5 +1,5 @@
 /** Runs the firewall on each host, ahead of the plugins that open ports. */
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { dockerKey, type RunningDocker } from '../docker/plugin.ts';
 import { firewallName, firewallPlugin } from './host/plugin.ts';
 import { firewallOperations } from './operations/firewall.ts';

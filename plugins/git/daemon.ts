@@ -1,5 +1,5 @@
 /** Keeps projects equal to Git repositories. */
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { mountKey } from '../../daemon/sdk/network.ts';
 import { deploymentOperations } from './operations/deployments.ts';
 import { setupOperations } from './operations/setup.ts';

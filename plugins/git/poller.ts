@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Limiter } from '../docker/queues.ts';
 import { asClusterError, reasonOf } from '../../daemon/base/errors.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { randomToken } from '../../daemon/sdk/codes.ts';
 import { BuildLog, openDeployment } from '../../daemon/sdk/services.ts';

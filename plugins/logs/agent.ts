@@ -9,7 +9,7 @@ import { ClusterError, invariant, reasonOf } from '../../daemon/base/errors.ts';
 import { formatEvent } from '../../daemon/sdk/store.ts';
 import { freeBytes } from '../../daemon/sdk/usage.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { LoggedEvent } from '../../daemon/sdk/cluster.ts';
 import { secretSource, type StatePlace } from '../api.ts';
 import { dockerKey } from '../docker/plugin.ts';

@@ -1,5 +1,5 @@
 /** Keeps one searchable log of containers, the journal, the daemon and syslog, which outlives its host. */
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { LogAgent, pluginName } from './agent.ts';
 import { logOperations } from './operations.ts';
 import { scannerKey } from './search/scan.ts';

@@ -1,7 +1,7 @@
 /** Keeps a set of long-running activities going, restarts those that fail, and reports lasting failures. */
 import { reasonOf } from '../../daemon/base/errors.ts';
 import type { Symptom } from '../../daemon/base/problem.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 
 /** `text` and `todo` describe a failure. A change of `text` restarts the worker. */
 export interface Worker extends Pick<Symptom, 'subject' | 'text' | 'todo'> {

@@ -1,6 +1,6 @@
 /** The periodic work of a host: answering network boots, keeping the mirror complete, and updating its own system. */
 import type { Server } from 'node:http';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { type PluginContext, type ItemFailure, PluginError } from '../api.ts';
 import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { Provisioner } from './netboot/provisioner.ts';

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { mountKey, type Mount } from '../../daemon/sdk/network.ts';
 import type { MetalAgent } from './agent.ts';
 import { bootOperations } from './operations/boot.ts';

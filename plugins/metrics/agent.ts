@@ -6,7 +6,7 @@ import { findHost } from '../../daemon/sdk/operations.ts';
 import type { UsageHistory } from '../../daemon/sdk/answers.ts';
 import { worldOf } from '../../daemon/sdk/leases.ts';
 import { serviceStates } from '../../daemon/sdk/services.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { logsKey } from '../logs/service.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import { hostAvailability, serviceAvailability } from './availability.ts';

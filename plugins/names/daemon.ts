@@ -1,7 +1,7 @@
 /** Runs name resolution and port forwarding for services on each host, and implements `trellis names show`. */
 import { join } from 'node:path';
 import commands from './commands.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { dockerKey } from '../docker/plugin.ts';
 import { compareText } from '../../crdt/codec.ts';
 import type { Service, ServicePort } from '../../crdt/objects.ts';

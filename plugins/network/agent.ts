@@ -13,7 +13,7 @@ import {
   type TunnelFact,
 } from '../../crdt/facts/tunnel-fact.ts';
 import { addressPort } from '../../daemon/sdk/network.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { hostError, hostFailure } from '../shared/host-error.ts';
 import { hasNetAdmin } from '../shared/network-rules.ts';
 import { runTool } from '../../daemon/system/tools.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { tunnelTopic } from '../../crdt/facts/tunnel-fact.ts';
 import { handle, selfHost } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { withReconcile } from '../../daemon/sdk/member.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { TunnelAgent } from './agent.ts';

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import { findingsIn, situationOf } from '../../daemon/sdk/findings.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { notificationsTopic, ledgerShape } from './ledger.ts';
 import { channelOperations } from './operations.ts';
 import { Sender, senderKey } from './sender.ts';

@@ -24,7 +24,7 @@ import { ChannelQueue, type Item } from './queue.ts';
 import type { Channel } from './schema.ts';
 import { activeChannels, onlineSenders } from './status.ts';
 import { backoff } from '../timers.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 
 export const senderKey: PluginKey<Pick<Sender, 'test'>> = 'notification-sender';
 

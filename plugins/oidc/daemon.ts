@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import commands from './commands.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
 import { finishLogin, offeredIssuer, startLogin } from './login.ts';
 import { mapGroup, unmapGroup } from './mappings.ts';

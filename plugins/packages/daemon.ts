@@ -6,7 +6,7 @@ import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 import { newRolePuts, objectIds, valueParam } from '../../daemon/sdk/edits.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import commands from './commands.ts';
 import { confine } from './confine.ts';
 import { inputOf, type Converted, type Given } from './input.ts';

@@ -1,7 +1,7 @@
 /** Promotes changes between environments. */
 import { assertExists, forbidden, handle, mayView } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { laterOf } from './chain.ts';
 import commands from './commands.ts';
 import { blobsIn } from './model/fields.ts';

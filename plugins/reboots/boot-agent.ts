@@ -4,7 +4,7 @@ import type { NodeId } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import { sendRequest, serveRequests } from '../../daemon/sdk/network.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { quarantineReason } from '../clones/service.ts';
 import { OwnBoot } from './own-boot.ts';
 import { bytesSchema, createProof } from './protocol/proof.ts';

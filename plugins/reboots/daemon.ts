@@ -1,6 +1,6 @@
 /** Reports reboots, and lets the vault release a host's secrets once per boot. */
 import { handle } from '../../daemon/sdk/operations.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { acknowledgeHost } from './acknowledge.ts';
 import { BootAgent, pluginName } from './boot-agent.ts';
 import commands from './commands.ts';

@@ -2,7 +2,7 @@
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import { mountKey } from '../../daemon/sdk/network.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import commands from './commands.ts';
 import { listPeers, watchIsolation } from './rendezvous.ts';
 import { registryMount } from './server.ts';

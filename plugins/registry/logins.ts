@@ -1,7 +1,7 @@
 /** Turns the credentials of `docker login`, which come with every request, into an operator's session. */
 import type { SessionId } from '../../crdt/ids.ts';
 import type { Exchange } from '../../daemon/sdk/network.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { hashToken, randomToken } from '../../daemon/sdk/codes.ts';
 import { parseToken, totpRequirement } from '../../daemon/sdk/trust.ts';
 import { callOf } from '../../daemon/sdk/operations.ts';

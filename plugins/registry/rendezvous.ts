@@ -12,7 +12,7 @@ import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Mount } from '../../daemon/sdk/network.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { sendJson } from '../docker/images/registry.ts';
 import type { Timers } from '../timers.ts';
 

@@ -6,7 +6,7 @@ import { imageNameError } from '../../crdt/containers/image-name.ts';
 import { disconnectSignal, type Exchange, type Mount } from '../../daemon/sdk/network.ts';
 import { asClusterError, ClusterError, errorTable } from '../../daemon/base/errors.ts';
 import type { EditSession } from '../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { hashOf, manifestBytesMax, referencedBlobs } from '../docker/images/manifest.ts';
 import {
   headersMsMax,

@@ -5,7 +5,7 @@ import { createHash, randomUUID, type Hash } from 'node:crypto';
 import { PassThrough, type Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { ClusterError, reasonOf, invalid } from '../../daemon/base/errors.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { LatestFile } from '../../daemon/sdk/store.ts';
 import type { PluginKey } from '../api.ts';
 import { storeUnpacked } from '../docker/images/image-export.ts';

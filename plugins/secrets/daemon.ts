@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { hex } from '../../crdt/ids.ts';
 import { systemCrypto } from '../../daemon/sdk/codes.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { readHostSeed } from '../../daemon/sdk/store.ts';
 import { secretSource } from '../api.ts';
 import { secretOperations } from './operations/secrets.ts';

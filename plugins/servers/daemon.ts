@@ -1,6 +1,6 @@
 import { handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import commands from './commands.ts';
 import { RunningServers } from './host/plugin.ts';
 import { serverRows } from './status.ts';

@@ -1,6 +1,6 @@
 /** Runs the load balancer and the certificate manager on each host. */
 import { join } from 'node:path';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { Certificates, certificatesKey } from './certificates/certificates.ts';
 import { balancerKey, RunningBalancer } from './host/plugin.ts';
 import { siteOperations } from './operations/site.ts';

@@ -7,7 +7,7 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { lastApplied, openDeployment } from '../../daemon/sdk/services.ts';
 import type { PlannedImages } from './host/btrfs/images.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { withReconcile } from '../../daemon/sdk/member.ts';
 import { dockerKey } from '../docker/plugin.ts';
 import { storagePlugin } from './host/plugin.ts';

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import type { ItemFailure, Plugin, ReconcileOutcome } from '../api.ts';
 import { writeIfChanged } from '../../daemon/system/atomic-file.ts';
 import { reasonOf } from '../../daemon/base/error-reason.ts';

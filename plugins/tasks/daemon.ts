@@ -1,6 +1,6 @@
 /** Runs commands as root on selected hosts. */
 import { join } from 'node:path';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { logsKey } from '../logs/service.ts';
 import { isInContainer } from '../../daemon/system/container.ts';
 import { taskOperations } from './operations/tasks.ts';

@@ -6,7 +6,7 @@ import { defineFact } from '../../crdt/facts/topic.ts';
 import { hex } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { isoOf, regularMembers } from '../../daemon/sdk/cluster.ts';
 import { handle, notFound, permissionList } from '../../daemon/sdk/operations.ts';
 import { hostFactOf } from '../../daemon/sdk/services.ts';

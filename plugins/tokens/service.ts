@@ -21,7 +21,7 @@ import type { RosterAccess } from '../../daemon/sdk/trust.ts';
 import { secretSource } from '../api.ts';
 import { sendersOf } from '../notifications/service.ts';
 import { createToken, hasToken, localMember, members, revokeToken } from './records.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 
 export { createToken, revokeToken };
 

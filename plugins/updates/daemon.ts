@@ -3,7 +3,7 @@ import commands from './commands.ts';
 import { isOnline } from '../../crdt/model.ts';
 import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { editDocument, parseWindowSetting } from '../../daemon/sdk/edits.ts';
 import {
   callOf,

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { firstOf } from '../../crdt/listed.ts';
 import { asClusterError, reasonOf } from '../../daemon/base/errors.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { TypedClient } from '../../daemon/sdk/operations.ts';
 import { heldDeployment, openDeployment } from '../../daemon/sdk/services.ts';

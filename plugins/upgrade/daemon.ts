@@ -1,5 +1,5 @@
 /** Upgrades the hosts of an environment one at a time. */
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { upgradeTopic } from './builds.ts';
 import { UpgradeAgent } from './agent/agent.ts';
 import { upgradeOperations } from './operations/upgrade.ts';

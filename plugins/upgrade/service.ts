@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { readlinkSync } from 'node:fs';
 import { knownLevel } from '../../crdt/levels.ts';
 import { hostNames } from '../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
 import { unlessFailing } from '../../daemon/base/system-calls.ts';

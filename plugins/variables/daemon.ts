@@ -3,7 +3,7 @@ import { z } from 'zod';
 import commands, { type VariableRow } from './commands.ts';
 import { apply, isComposeProject, storesSettings } from '../../daemon/sdk/apply.ts';
 import { literal, parseTemplate } from '../../crdt/file/templates.ts';
-import { definePlugin } from '../../daemon/plugin.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { servicesOfProject } from '../../daemon/sdk/services.ts';

@@ -6,7 +6,7 @@ import { performance } from 'node:perf_hooks';
 import { systemClock } from '../../daemon/base/clock.ts';
 import { defaultConfig } from '../../daemon/base/config.ts';
 import { systemCrypto } from '../../daemon/base/crypto.ts';
-import { TrellisNode } from '../../daemon/node.ts';
+import { TrellisNode } from '../../daemon/member/node/node.ts';
 import type { Log, Network } from '../../daemon/base/ports.ts';
 import { systemRandom } from '../../daemon/base/random.ts';
 import { openStore } from '../../daemon/store/open-store.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../daemon/base/clock.ts';
-import { AuditLog } from '../../daemon/operations/audit/audit-log.ts';
+import { AuditLog } from '../../daemon/member/audit/audit-log.ts';
 import { silentLog } from '../../daemon/base/logger.ts';
 
 test('the audit log stays intact when its disk fills up in the middle of a line', async () => {

@@ -2,7 +2,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { ServiceRow } from '../../daemon/operations/services/service-answers.ts';
-import { runNumber } from '../../daemon/jobs/runs.ts';
+import { runNumber } from '../../daemon/exclusive/jobs/runs.ts';
 import { eventually } from '../await.ts';
 import { launch, pageOf, rowOf } from './browser.ts';
 import { changingWorld, farWindow, publishRuns } from './changing.ts';

@@ -2,8 +2,8 @@
  * A simulated cluster with rollouts in different states: in progress, automatically rolled back and stalled. It
  * complements `small.ts`, whose services do not change over time.
  */
-import { runNumber, runsFact, runsTopic, tickOf } from '../../daemon/jobs/runs.ts';
-import type { RunRecord } from '../../daemon/jobs/runs.ts';
+import { runNumber, runsFact, runsTopic, tickOf } from '../../daemon/exclusive/jobs/runs.ts';
+import type { RunRecord } from '../../daemon/exclusive/jobs/runs.ts';
 import { PageWorld } from './world.ts';
 import { bootsTopic, type BootsFact } from '../../plugins/reboots/status.ts';
 

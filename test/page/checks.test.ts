@@ -7,7 +7,7 @@ import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Hash } from '../../crdt/ids.ts';
 import { silentLog as log } from '../../daemon/base/logger.ts';
-import type { HostContext } from '../../daemon/plugin.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import { agentKey, CheckAgent } from '../../plugins/checks/agent/agent.ts';
 import { builtIn } from '../../plugins/checks/schema/kind.ts';

@@ -1,5 +1,5 @@
 /**
- * Adds to a simulated node what `daemon/daemon.ts` adds to a real one: logins, API operations, calls from other hosts
+ * Adds to a simulated node what `daemon/process/daemon.ts` adds to a real one: logins, API operations, calls from other hosts
  * and status facts.
  */
 import { mkdirSync } from 'node:fs';
@@ -15,7 +15,7 @@ import type { LoadHistory } from '../../daemon/load/load-history.ts';
 import { leaseFactOf, leaseTopic } from '../../daemon/exclusive/facts.ts';
 import { silentLog } from '../../daemon/base/logger.ts';
 import type { EditSession } from '../../daemon/node-api.ts';
-import type { TrellisNode } from '../../daemon/node.ts';
+import type { TrellisNode } from '../../daemon/member/node/node.ts';
 import type { ListedSnapshot } from '../../plugins/storage/host/btrfs/replicator.ts';
 import { createSnapshot } from '../../plugins/storage/host/btrfs/snapshots.ts';
 import { scannerKey, type Scanner } from '../../plugins/logs/search/scan.ts';
@@ -61,7 +61,7 @@ import type { PageStreams } from './streams.ts';
 import type { PageVault } from './vault.ts';
 import { secretsTopic } from '../../plugins/secrets/vault/status.ts';
 import { leaseFactsByOwner, leaseFactsOf } from '../../daemon/exclusive/reported-leases.ts';
-import type { AuditEntry } from '../../daemon/operations/audit/audit-line.ts';
+import type { AuditEntry } from '../../daemon/member/audit/audit-line.ts';
 import { originCheck } from '../../daemon/trust/call-origin.ts';
 import { secretSource, type Blobs } from '../../plugins/api.ts';
 import { AccessTokens } from '../../daemon/trust/access-tokens.ts';

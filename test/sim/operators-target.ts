@@ -4,7 +4,7 @@
  */
 import { seal } from '../../crdt/records.ts';
 import type { AnyRecord } from '../../crdt/records.ts';
-import type { TrellisNode } from '../../daemon/node.ts';
+import type { TrellisNode } from '../../daemon/member/node/node.ts';
 import type { KeyPair } from '../../daemon/base/ports.ts';
 import type { Signer } from '../../daemon/replication/access/authorization.ts';
 import { hex } from '../../crdt/ids.ts';

@@ -1,5 +1,5 @@
 /**
- * Runs the real `daemon/node.ts` on simulated I/O with minimal surroundings: an operator session per process, a
+ * Runs the real `daemon/member/node/node.ts` on simulated I/O with minimal surroundings: an operator session per process, a
  * container engine, and a reconciler that applies the node's desired state.
  */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
@@ -10,7 +10,7 @@ import type { SignedBytes } from '../../crdt/records.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import type { Config } from '../../daemon/base/config.ts';
 import type { EditReceipt } from '../../daemon/node-api.ts';
-import { TrellisNode } from '../../daemon/node.ts';
+import { TrellisNode } from '../../daemon/member/node/node.ts';
 import { plan } from '../../daemon/plan/plan.ts';
 import { noLeases, type PlanningLeases } from '../../daemon/plan/leases/planning-leases.ts';
 import type { SessionSigner } from '../../daemon/replication/replica-options.ts';

@@ -4,7 +4,7 @@ import type { ServiceSpec } from '../../crdt/kinds/service.ts';
 import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
 import { defaultConfig, type Config } from '../../daemon/base/config.ts';
-import type { TrellisNode } from '../../daemon/node.ts';
+import type { TrellisNode } from '../../daemon/member/node/node.ts';
 import { ClusterKit, type KitHost } from '../cluster-kit.ts';
 import { documentsDifference } from './checkers/equal-documents.ts';
 import { SimCrypto } from './sim-crypto.ts';

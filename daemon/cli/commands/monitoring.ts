@@ -4,7 +4,7 @@ import { isOpen } from '../../health/findings/kinds.ts';
 import type { LiveMessage } from '../../live/topics.ts';
 import type { Finding } from '../../health/findings/finding.ts';
 import type { MapAnswer, MapFile } from '../../map/response.ts';
-import type { SeenHead } from '../../operations/audit/audit-line.ts';
+import type { SeenHead } from '../../member/audit/audit-line.ts';
 import type {
   AuditRow,
   InfoAnswer,

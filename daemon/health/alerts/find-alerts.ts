@@ -8,7 +8,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import { objectRefs, type Symptom, type Problem } from '../../base/problem.ts';
-import { startGuardAdvice } from './log-location.ts';
+import { startGuardAdvice } from '../../member/problems/log-location.ts';
 import { movesPerHourMax, movesWithinHour } from '../../exclusive/moves.ts';
 import type { LeaseStatus } from '../../lease/guard-api.ts';
 import { majorityOf } from '../../lease/model.ts';

@@ -16,7 +16,7 @@ import {
 } from './alert.ts';
 import { AlertTracker, rulesOf } from './alert-tracker.ts';
 import { findAlerts, resolvedAlertIds } from './find-alerts.ts';
-import { knownRuns, failuresIn, type KnownRuns } from '../../jobs/runs.ts';
+import { knownRuns, failuresIn, type KnownRuns } from '../../exclusive/jobs/runs.ts';
 import { alertSnapshot, type AlertSnapshot } from './snapshot.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { watchedServices } from './service-problems.ts';

@@ -6,7 +6,7 @@
 import type { NodeId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../base/errors.ts';
 import type { GuardReply, GuardTimer } from '../../lease/guard-api.ts';
-import { startGuardAdvice } from '../alerts/log-location.ts';
+import { startGuardAdvice } from '../../member/problems/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { selfHost } from '../../operations/find-host.ts';
 import { bad, good, warn, type CheckResult, type NamedCheck } from './check-result.ts';

@@ -8,7 +8,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { defaultConfig } from '../../base/config.ts';
 import { reasonOf, ClusterError } from '../../base/errors.ts';
-import { logLocation } from '../alerts/log-location.ts';
+import { logLocation } from '../../member/problems/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { CheckRow, DoctorAnswer } from './doctor-answers.ts';
 import { leaseChecks, leasePortOf } from './doctor-leases.ts';
@@ -31,8 +31,8 @@ import {
   selinuxCheck,
   snapshotsCheck,
 } from './doctor-host.ts';
-import { watchedBy } from '../../member/audit-heads.ts';
-import type { SeenHead } from '../../operations/audit/audit-line.ts';
+import { watchedBy } from '../../member/audit/audit-heads.ts';
+import type { SeenHead } from '../../member/audit/audit-line.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { count } from '../../../crdt/listed.ts';
 import { alertChecks, collectFromHooks, problemsOf } from '../checks.ts';

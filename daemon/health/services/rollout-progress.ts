@@ -10,7 +10,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../base/crypto.ts';
 import { storageFactsOf } from '../../exclusive/storage-facts.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { blockingDependency } from '../../plan/rollout/rollout-order.ts';
 import { migrationWarning } from '../../plan/rollout/migrations.ts';

@@ -2,8 +2,8 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, ServiceChange } from '../../../crdt/plan.ts';
-import { hostNames } from '../../host-names.ts';
-import { knownRuns } from '../../jobs/runs.ts';
+import { hostNames } from '../../member/host-names.ts';
+import { knownRuns } from '../../exclusive/jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { activeRollouts } from './rollout-progress.ts';
 import type { InstanceRow, ServiceRow } from '../../operations/services/service-answers.ts';

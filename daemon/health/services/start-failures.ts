@@ -1,5 +1,5 @@
 /** Classifies why an instance cannot start or has exited, and recommends the next step. */
-import { logLocation } from '../alerts/log-location.ts';
+import { logLocation } from '../../member/problems/log-location.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 import type { CauseCode, InstanceRow } from '../../operations/services/service-answers.ts';
 import { instanceReason, problemOf } from '../../../crdt/facts/instance-reason.ts';

@@ -7,7 +7,7 @@ import { levelOf, levelPointer, provenInvitesLevel } from '../../../crdt/levels.
 import { privilegesOfRoles } from '../../../crdt/privileges/objects.ts';
 import type { InviteRecord } from '../../../crdt/records.ts';
 import { ClusterError, invalid, refuse } from '../../base/errors.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { createRevocation } from '../../trust/revocations.ts';
 import {

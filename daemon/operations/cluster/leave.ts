@@ -4,7 +4,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { ownSoleCopies, refuseToLeave } from '../../member/leave-check.ts';
+import { ownSoleCopies, refuseToLeave } from './leave-check.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { lossAuditEntries, lossWarnings } from '../data/sole-copies.ts';
 import { handle } from '../handle.ts';

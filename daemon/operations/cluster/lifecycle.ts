@@ -1,6 +1,6 @@
 /**
  * The interface through which `init`, `join`, `leave` and the other cluster and operator operations manage this
- * daemon's membership. `daemon/daemon.ts` implements it by starting and stopping the node in this process.
+ * daemon's membership. `daemon/process/daemon.ts` implements it by starting and stopping the node in this process.
  */
 import type { NodeId, SessionId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../base/errors.ts';

@@ -14,7 +14,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { findHost, aliveHosts } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { SettledStorage } from '../desired/apply-answers.ts';
 import { inspectPathOn, withFiles } from './inspect-path.ts';
 import { findResumedStorage, type ResumedStorage } from './resumed-storage.ts';

@@ -3,7 +3,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { DataLoss } from '../../../crdt/records.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { ClusterError } from '../../base/errors.ts';
-import type { AuditEntry } from '../audit/audit-line.ts';
+import type { AuditEntry } from '../../member/audit/audit-line.ts';
 import type { Caller } from '../operation.ts';
 import { surveyOf, type CopySources, type SoleCopy } from './copy-survey.ts';
 import type { NodeApi } from '../../node-api.ts';

@@ -20,7 +20,7 @@ import {
 import type { Problem } from '../../../crdt/document/problem.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { leaseNameOfService } from '../../plan/leases/leases.ts';
 import { fileError } from './file-errors.ts';

@@ -1,7 +1,7 @@
 /** Reverts an operator's changes: either all of them, or only those signed by some of their logins. */
 import { hex, type HostId, type SessionId } from '../../../crdt/ids.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { ChangeBy, NodeApi } from '../../node-api.ts';
 import type { RosterSession } from '../../trust/roster-access.ts';
 import type { ChangeRow } from './history-answers.ts';

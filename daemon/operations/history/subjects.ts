@@ -6,7 +6,7 @@ import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { ClusterError, invalid } from '../../base/errors.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import { envDoc } from '../operation.ts';
 import { findHost } from '../find-host.ts';

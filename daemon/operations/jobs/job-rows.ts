@@ -1,9 +1,9 @@
 /** Builds the job rows of API responses, with past runs and the next scheduled time. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { hostNames } from '../../host-names.ts';
-import { dueRun, nextRunMs } from '../../jobs/due-run.ts';
-import { isManual, knownRuns, tickOf, type RunRecord } from '../../jobs/runs.ts';
+import { hostNames } from '../../member/host-names.ts';
+import { dueRun, nextRunMs } from '../../exclusive/jobs/due-run.ts';
+import { isManual, knownRuns, tickOf, type RunRecord } from '../../exclusive/jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../base/time-zones.ts';
 import type { JobHistory, JobRow, RunRow } from './job-answers.ts';

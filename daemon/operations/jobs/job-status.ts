@@ -4,7 +4,7 @@
  */
 import { runOnce } from '../../../crdt/kinds/run.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { failuresIn, runNumber, runInProgress, type RunRecord } from '../../jobs/runs.ts';
+import { failuresIn, runNumber, runInProgress, type RunRecord } from '../../exclusive/jobs/runs.ts';
 import type { ServiceRow } from '../services/service-answers.ts';
 import type { ServiceStatus } from '../../health/services/service-status.ts';
 import type { Evaluation } from '../../health/services/conditions.ts';

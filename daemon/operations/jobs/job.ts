@@ -1,7 +1,7 @@
 /** The operations behind the `trellis job` commands, which list, start and wait for scheduled jobs. */
 import type { Service } from '../../../crdt/objects.ts';
 import { refuse } from '../../base/errors.ts';
-import { runNumber } from '../../jobs/runs.ts';
+import { runNumber } from '../../exclusive/jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';

@@ -3,7 +3,7 @@
  * host's leases), converting its replies to errors, and forwarding a call to the host that holds a lease.
  */
 import { ClusterError, errorTable, type ErrorCode, refuse, invalid } from '../../base/errors.ts';
-import { hostNames, withHostNames } from '../../host-names.ts';
+import { hostNames, withHostNames } from '../../member/host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';

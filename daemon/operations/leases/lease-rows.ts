@@ -5,7 +5,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
-import { withHostNames } from '../../host-names.ts';
+import { withHostNames } from '../../member/host-names.ts';
 import { profiles } from '../../lease/profiles.ts';
 import type { ProfileName } from '../../lease/model.ts';
 import { isoOf } from '../../base/format-time.ts';

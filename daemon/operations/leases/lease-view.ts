@@ -7,7 +7,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import type { LeaseSettings } from '../../../crdt/objects.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import { filesNow } from '../../exclusive/files.ts';
 import type { GuardStatus, LeaseStatus } from '../../lease/guard-api.ts';

@@ -4,7 +4,7 @@
  */
 import { hex, type ObjectId } from '../../../crdt/ids.ts';
 import { systemCrypto } from '../../base/crypto.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import { guardApiVersion, type LeaseDesired } from '../../lease/guard-api.ts';
 import { leaseByCommand } from '../../exclusive/hold.ts';
 import type { NodeApi } from '../../node-api.ts';

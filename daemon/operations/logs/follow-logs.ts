@@ -7,7 +7,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import { asClusterError, ClusterError } from '../../base/errors.ts';
-import { knownRuns, runInProgress } from '../../jobs/runs.ts';
+import { knownRuns, runInProgress } from '../../exclusive/jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { selfHost } from '../find-host.ts';

@@ -2,7 +2,7 @@
  * Finds a job's output, which is on the host where the run happened and not necessarily on the job's current host. Once
  * that host has removed the container, only the lines saved in a failed run's record remain.
  */
-import type { RunRecord } from '../../jobs/runs.ts';
+import type { RunRecord } from '../../exclusive/jobs/runs.ts';
 import type { StreamIo } from '../operation.ts';
 import type { FailedLog } from '../wire.ts';
 import type { LogSource } from './follow-logs.ts';

@@ -11,8 +11,8 @@ import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { nodeOf, refuseRemoved } from '../operation.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
-import { hostNames } from '../../host-names.ts';
-import { knownRuns } from '../../jobs/runs.ts';
+import { hostNames } from '../../member/host-names.ts';
+import { knownRuns } from '../../exclusive/jobs/runs.ts';
 import {
   holdsRun,
   selectRun,

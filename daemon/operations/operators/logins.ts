@@ -1,7 +1,7 @@
 /** Operations that list and revoke logins on all hosts. */
 import { signerName } from '../../replication/access/session-entry.ts';
 import { hex } from '../../../crdt/ids.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { EditSession } from '../../node-api.ts';
 import { createLoginRevocation, loginsToRevoke } from '../../trust/revocations.ts';
 import type { RosterSession } from '../../trust/roster-access.ts';

@@ -1,5 +1,5 @@
 /** `trellis events [-f]`: lists and follows the events of all hosts, oldest first. */
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { EventRow } from './overview-answers.ts';
 import { isoOf } from '../../base/format-time.ts';

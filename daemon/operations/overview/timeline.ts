@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { ContainerRuntime, InstanceRun } from '../../../plugins/container-runtime.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { MomentAnswer, MomentRow } from './overview-answers.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';

@@ -14,7 +14,7 @@ import { equalLeaves, segmentsOf, type Edit } from '../../../crdt/document/leave
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../base/crypto.ts';
 import { ClusterError } from '../../base/errors.ts';
-import { bypassKind } from '../../health/alerts/access-problems.ts';
+import { bypassKind } from '../../member/problems/access-problems.ts';
 import type { Approvals, ChangeBy, EditReceipt, NodeApi, PastChange } from '../../node-api.ts';
 import type { PendingApproval } from '../edit-answers.ts';
 import { editDocument } from '../edit-document.ts';

@@ -12,7 +12,7 @@ import {
   secretChoicesPointer,
   volumeNamesPointer,
 } from '../../../crdt/file/project-origin.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ProjectGround } from './project-answers.ts';
 import type { FormerProject } from '../desired/apply-answers.ts';

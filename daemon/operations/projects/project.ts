@@ -13,7 +13,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
 import { asClusterError } from '../../base/errors.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { leaseNameOf, leaseNameOfService } from '../../plan/leases/leases.ts';

@@ -8,7 +8,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { Range, Service } from '../../../crdt/objects.ts';
 import { perHostMax, perRoleMax } from '../../../crdt/kinds/count.ts';
 import { ClusterError } from '../../base/errors.ts';
-import { hostNames } from '../../host-names.ts';
+import { hostNames } from '../../member/host-names.ts';
 import type { ServiceDetails } from './service-answers.ts';
 import { handle } from '../handle.ts';
 import { memberOf, nodeOf, type Operation } from '../operation.ts';

@@ -9,7 +9,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { secretSource, type PluginKey } from '../../api.ts';
 import { storageDataKey } from '../../storage/service.ts';
 import type { BackupResult, BackupRow } from '../answers.ts';

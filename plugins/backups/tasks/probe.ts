@@ -3,7 +3,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { selfHost } from '../../../daemon/sdk/operations.ts';
 import { secretSource } from '../../api.ts';
 import { orNull } from '../../../daemon/base/system-calls.ts';

@@ -1,6 +1,6 @@
 /** Keeps this host's task records on disk, and publishes them to the other hosts. */
 import { reasonOf } from '../../../daemon/base/errors.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { backupsTopic, type TaskRecord, taskRecordShape } from './status.ts';
 import { z } from 'zod';
 import { defineState, StateFile } from '../../../daemon/system/state.ts';

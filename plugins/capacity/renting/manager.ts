@@ -1,6 +1,6 @@
 /** Connects each role's pool to the cluster, on the first authorized host that is online. */
 import { createInvite, createRevocation, signedInvite } from '../../../daemon/sdk/trust.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { type ProviderRole, providerRoles, pauseReason, activeInputs } from '../automation.ts';
 import { Pool, type PoolCluster } from './pool.ts';
 import { type CapacityFact, factOf } from '../fact.ts';

@@ -1,5 +1,5 @@
 /** Runs on a rented host, which decides for itself whether it can leave when it is asked to. */
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { formatCopy, isVacant, soleCopies, storedBlobs } from '../../../daemon/sdk/apply.ts';
 import { issuersOf } from './manager.ts';

@@ -1,6 +1,6 @@
 /** Measures the load of autoscaled services on this host. */
 import { ContainerUsages } from '../../../daemon/sdk/usage.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { CapacityFact } from '../fact.ts';
 import { scaledServices } from '../automation.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';

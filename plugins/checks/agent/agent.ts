@@ -3,7 +3,7 @@ import { rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { idleScale } from '../../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { PluginKey } from '../../api.ts';
 import { logsKey, type WrittenLine } from '../../logs/service.ts';
 import { isInContainer } from '../../../daemon/system/container.ts';

@@ -3,7 +3,7 @@ import { count } from '../../../crdt/listed.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { readHostUsage, type HostUsage } from '../../../daemon/sdk/usage.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { dockerKey } from '../../docker/plugin.ts';
 import { localKinds } from '../../inventory/hardware.ts';
 import type { HostCheck } from '../definitions.ts';

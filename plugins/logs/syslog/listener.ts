@@ -7,7 +7,7 @@ import { addAbortSignal } from 'node:stream';
 import type { Intake } from '../collect/intake.ts';
 import { lineBytesMax } from '../store/line.ts';
 import { Frames, parseSyslog } from './format.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 
 export interface ListenerOptions extends Pick<HostContext, 'clock' | 'timers'> {
   readonly port: number;

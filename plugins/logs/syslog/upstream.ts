@@ -11,7 +11,7 @@ import { decodeLine, isForAdmins } from '../store/line.ts';
 import type { LogStore } from '../store/store.ts';
 import { formatSyslog } from './format.ts';
 import { defineState, readState } from '../../../daemon/system/state.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { StatePlace } from '../../api.ts';
 
 export interface UpstreamOptions extends Pick<HostContext, 'timers'> {

@@ -1,7 +1,7 @@
 /** Answers the requests of booting machines, and remembers them. A machine is known by its entry in the neighbor table. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { Exchange } from '../../../daemon/sdk/network.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { hostFactOf } from '../../../daemon/sdk/services.ts';

@@ -5,7 +5,7 @@ import type { Server } from 'node:http';
 import { isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { metalRecords, type MetalFact, type SystemVersion } from '../records.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { PluginContext } from '../../api.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
 import { writeIfChanged, writeFileAtomic, readText } from '../../../daemon/system/atomic-file.ts';

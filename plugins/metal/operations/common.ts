@@ -1,5 +1,5 @@
 /** What the operations of this plugin share. */
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { versionName, metalRecords, type SystemVersion, metalTopic } from '../records.ts';
 import { approvalMs } from '../constants.ts';

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import type { Blobs } from '../../api.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { type SystemVersion, metalRecords, versionName } from '../records.ts';
 import { provisionersOf } from '../netboot/machines.ts';
 import type { MirrorRow, PackageChange } from '../answers.ts';

@@ -1,5 +1,5 @@
 /** Decides whether this host may go down for an update, and whether it is healthy afterward. */
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { type Baseline, healthReport, quorumBlocker, baselineOf } from '../../upgrade/service.ts';
 import { soleCopyBlocker } from '../../block/service.ts';
 import { selfHost } from '../../../daemon/sdk/operations.ts';

@@ -1,6 +1,6 @@
 /** Looks up a channel's URL and sends a message to it. */
 import { isIPv6 } from 'node:net';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { secretSource } from '../../api.ts';
 import { mailRelays } from '../../servers/service.ts';
 import { secretOf, type Channel } from '../schema.ts';

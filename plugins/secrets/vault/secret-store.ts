@@ -8,7 +8,7 @@ import { equalBytes } from '../../../crdt/codec.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { reasonOf, ClusterError } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { PluginKey } from '../../api.ts';
 import { bootsKey, withheldReason } from '../../reboots/service.ts';
 import { vaultKey, type Vault, vaultHosts } from '../service.ts';

@@ -15,7 +15,7 @@ import { certificateStatuses } from './status.ts';
 import { CertificateStore, claimOf } from './store.ts';
 import { certificateProblems } from './alerts.ts';
 import { type PluginKey, secretSource } from '../../api.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { balancerTopic } from '../schema/balancer-fact.ts';
 
 /** The delay before checking certificates after any cluster change. Without changes, they are checked every `idleMs`. */

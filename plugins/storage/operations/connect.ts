@@ -16,7 +16,7 @@ import {
   storageFactFilter,
   storageLease,
 } from '../../../daemon/sdk/storage.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 
 export function storagePorts(context: HostContext): StoragePorts {
   const { node, network } = context.member;

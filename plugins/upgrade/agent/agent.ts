@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Hash } from '../../../crdt/ids.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { runningBuild } from '../../../daemon/sdk/member.ts';
 import { isSwitching, upgradeTopic, type Step, stepShape } from '../builds.ts';
 import { latestUpgrade, type Target, type Upgrade } from '../request.ts';

@@ -1,7 +1,7 @@
 /** Checks durability: an acknowledged edit eventually reaches every node, regardless of crashes. */
 import type { Hash } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import type { TrellisNode } from '../../../daemon/node.ts';
+import type { TrellisNode } from '../../../daemon/member/node/node.ts';
 
 interface Acknowledged {
   readonly hash: Hash;

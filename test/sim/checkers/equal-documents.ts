@@ -1,6 +1,6 @@
 /** Checks convergence: nodes that have received the same envelopes have byte-identical documents, conflicts and rosters. */
 import { compareText, encode, equalBytes } from '../../../crdt/codec.ts';
-import type { TrellisNode } from '../../../daemon/node.ts';
+import type { TrellisNode } from '../../../daemon/member/node/node.ts';
 
 interface Named {
   readonly name: string;

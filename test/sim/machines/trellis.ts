@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { makeClient } from '../../../daemon/cli/client.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { makeStyle, type Terminal } from '../../../daemon/cli/terminal.ts';
-import { Daemon } from '../../../daemon/daemon.ts';
+import { Daemon } from '../../../daemon/process/daemon.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
 import { Clocks } from '../../../daemon/guard/clocks.ts';
 import { Gates } from '../../../daemon/guard/gates/gates.ts';

@@ -8,7 +8,7 @@ import type { Check, OperationHooks } from '../../../daemon/operations/operation
 import { alertOperations, findingsOf } from '../../../daemon/operations/overview/alert.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { operationHookOwners, operationHooks } from '../../../plugins/generated/hooks.ts';
-import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
+import { PluginErrors } from '../../../daemon/member/problems/plugin-errors.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';

@@ -14,7 +14,7 @@ import type { Clock } from '../../../daemon/base/ports.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { Bus } from '../../../daemon/operations/bus.ts';
-import type { AuditEntry } from '../../../daemon/operations/audit/audit-line.ts';
+import type { AuditEntry } from '../../../daemon/member/audit/audit-line.ts';
 import { clusterOperations } from '../../../daemon/operations/cluster/cluster.ts';
 import type { ClusterAccess, Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { displayOperations } from '../../../daemon/operations/cluster/displays.ts';

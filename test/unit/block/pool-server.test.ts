@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempDisposableSync, readdirSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { volumesDir } from '../../../plugins/block/host/prepare-pool.ts';
 import type { Targets } from '../../../plugins/block/host/targets.ts';
 import { PoolServer } from '../../../plugins/block/pool-server.ts';

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../daemon/base/clock.ts';
 import { publishedFact, type AskFact } from '../../../daemon/member/current-facts.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { Release } from '../../../plugins/capacity/renting/release.ts';
 import { FakeNode } from '../operations/fake-node.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';

@@ -2,7 +2,7 @@ import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { CheckAgent } from '../../../plugins/checks/agent/agent.ts';
 import { builtIn } from '../../../plugins/checks/schema/kind.ts';
 import { failingChecks } from '../../../plugins/checks/status.ts';

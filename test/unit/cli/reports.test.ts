@@ -1,6 +1,6 @@
 /** Tests the output of `apply`, `status` and `findings` against a simulated cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { runNumber } from '../../../daemon/jobs/runs.ts';
+import { runNumber } from '../../../daemon/exclusive/jobs/runs.ts';
 import { publishRuns } from '../../page/changing.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from './simulated-cli.ts';

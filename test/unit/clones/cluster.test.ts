@@ -7,7 +7,7 @@ import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { MemberEntry } from '../../../daemon/replication/access/admissions.ts';
 import { buildHostViews } from '../../../daemon/replication/host-views.ts';
 import { Duplicates } from '../../../plugins/clones/duplicates.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../../daemon/base/clock.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { Repository } from '../../../plugins/backups/schema/kind.ts';
 import { backupsTopic, checkKey } from '../../../plugins/backups/tasks/status.ts';
 import { ClusterBackups, isDue } from '../../../plugins/cluster-backup/daily.ts';

@@ -58,7 +58,7 @@ test('the core reaches plugins only through the generated lists, and plugins onl
       .map((target) => `${file} imports ${target}`),
   );
   expect(forbidden).toEqual([]);
-  expect(mayImport('daemon/workload.ts', 'plugins/sites/schema.ts')).toBe(false);
+  expect(mayImport('daemon/process/workload.ts', 'plugins/sites/schema.ts')).toBe(false);
   expect(mayImport('plugins/sites/daemon.ts', 'plugins/firewall/host/plugin.ts')).toBe(false);
 });
 

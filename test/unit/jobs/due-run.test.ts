@@ -1,9 +1,9 @@
 /** Tests which job runs are due, late or missed. */
 import { expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
-import { dueRun } from '../../../daemon/jobs/due-run.ts';
-import { merged, runNumber, runsMax } from '../../../daemon/jobs/runs.ts';
-import type { RunRecord } from '../../../daemon/jobs/runs.ts';
+import { dueRun } from '../../../daemon/exclusive/jobs/due-run.ts';
+import { merged, runNumber, runsMax } from '../../../daemon/exclusive/jobs/runs.ts';
+import type { RunRecord } from '../../../daemon/exclusive/jobs/runs.ts';
 
 const host = 'a'.repeat(32) as HostId;
 const msOf = (text: string): number => Date.parse(`2026-12-22T${text}Z`);

@@ -2,8 +2,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { AlertTracker } from '../../../daemon/health/alerts/alert-tracker.ts';
-import { knownRuns, runsFact, runsTopic } from '../../../daemon/jobs/runs.ts';
-import type { RunRecord } from '../../../daemon/jobs/runs.ts';
+import { knownRuns, runsFact, runsTopic } from '../../../daemon/exclusive/jobs/runs.ts';
+import type { RunRecord } from '../../../daemon/exclusive/jobs/runs.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { exclusiveServices, instanceRows } from '../../../daemon/operations/hosts/host-rows.ts';
 import { jobsOf, waitingMessage } from '../../../daemon/operations/jobs/job-rows.ts';

@@ -1,8 +1,8 @@
 /** Tests the job status that `status`, alerts and waiting commands use. */
 import { expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
-import { runNumber } from '../../../daemon/jobs/runs.ts';
-import type { RunRecord } from '../../../daemon/jobs/runs.ts';
+import { runNumber } from '../../../daemon/exclusive/jobs/runs.ts';
+import type { RunRecord } from '../../../daemon/exclusive/jobs/runs.ts';
 import { jobStatus, withoutPastRuns } from '../../../daemon/operations/jobs/job-status.ts';
 import type { ServiceStatus } from '../../../daemon/health/services/service-status.ts';
 

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import { outcomeOf } from '../../../daemon/jobs/run-outcome.ts';
-import type { RunSituation } from '../../../daemon/jobs/run-outcome.ts';
+import { outcomeOf } from '../../../daemon/exclusive/jobs/run-outcome.ts';
+import type { RunSituation } from '../../../daemon/exclusive/jobs/run-outcome.ts';
 
 const minuteMs = 60_000;
 const run = {

@@ -8,7 +8,7 @@ import { systemClock } from '../../../daemon/base/clock.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import type { BlobPeers } from '../../../daemon/net/blob-peers.ts';
 import { BlobTransfer } from '../../../daemon/net/blob-transfer.ts';
-import type { AuditEntry } from '../../../daemon/operations/audit/audit-line.ts';
+import type { AuditEntry } from '../../../daemon/member/audit/audit-line.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { systemRandom } from '../../../daemon/base/random.ts';
 import { BlobStore } from '../../../daemon/store/blobs.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
+import { PluginErrors } from '../../../daemon/member/problems/plugin-errors.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import { operationHookOwners, operationHooks } from '../../../plugins/generated/hooks.ts';

@@ -1,7 +1,7 @@
 /** Tests the finding for a job whose last run failed. */
 import { expect, test } from 'vitest';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
-import { runsFact, runsTopic, type RunRecord } from '../../../daemon/jobs/runs.ts';
+import { runsFact, runsTopic, type RunRecord } from '../../../daemon/exclusive/jobs/runs.ts';
 import { FakeCluster } from './fake-cluster.ts';
 
 const file = `apiVersion: trellis/v1

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NodeId } from '../../../crdt/ids.ts';
-import { AuditHeads, watchedBy, withHead } from '../../../daemon/member/audit-heads.ts';
-import type { SeenHead } from '../../../daemon/operations/audit/audit-line.ts';
+import { AuditHeads, watchedBy, withHead } from '../../../daemon/member/audit/audit-heads.ts';
+import type { SeenHead } from '../../../daemon/member/audit/audit-line.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 

@@ -3,9 +3,9 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { runsState } from '../../../daemon/jobs/runs.ts';
+import { runsState } from '../../../daemon/exclusive/jobs/runs.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
-import { AuditHeads, type AuditHeadsOptions } from '../../../daemon/member/audit-heads.ts';
+import { AuditHeads, type AuditHeadsOptions } from '../../../daemon/member/audit/audit-heads.ts';
 import { keptDataState } from '../../../daemon/member/local-member.ts';
 import { Displays } from '../../../daemon/trust/displays.ts';
 import type { StatePlace } from '../../../plugins/api.ts';

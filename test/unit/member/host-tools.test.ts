@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createHostTools } from '../../../daemon/member/host-tools.ts';
-import type { MemberLifecycle } from '../../../daemon/member/lifecycle.ts';
+import { createHostTools } from '../../../daemon/process/host-tools.ts';
+import type { MemberLifecycle } from '../../../daemon/process/lifecycle.ts';
 import { storageDriver } from '../../../plugins/storage-api.ts';
 import type { MachineControl } from '../../../daemon/member/machine-control.ts';
 

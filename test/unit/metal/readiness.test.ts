@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { Readiness } from '../../../plugins/metal/systems/readiness.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';

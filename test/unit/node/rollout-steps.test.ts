@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { TickScheduler } from '../../../daemon/tick-scheduler.ts';
+import { TickScheduler } from '../../../daemon/member/node/tick-scheduler.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 
 function world() {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { auditOperations } from '../../../daemon/operations/audit/audit.ts';
-import type { AuditLine } from '../../../daemon/operations/audit/audit-line.ts';
+import type { AuditLine } from '../../../daemon/member/audit/audit-line.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';
 import { imageOperations } from '../../../daemon/operations/images/image.ts';

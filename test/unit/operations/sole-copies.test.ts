@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { DataLoss } from '../../../crdt/records.ts';
 import { publishedFact } from '../../../daemon/member/current-facts.ts';
-import type { AuditEntry } from '../../../daemon/operations/audit/audit-line.ts';
+import type { AuditEntry } from '../../../daemon/member/audit/audit-line.ts';
 import { leaveOperation } from '../../../daemon/operations/cluster/leave.ts';
 import type { Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { takeoverWarnings } from '../../../daemon/operations/data/storage-copies.ts';

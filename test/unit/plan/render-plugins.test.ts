@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
+import { PluginErrors } from '../../../daemon/member/problems/plugin-errors.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import type { PlanHooks, RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import { renderPlugins } from '../../../daemon/plan/render-plugins.ts';

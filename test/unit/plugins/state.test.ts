@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
-import { DamagedFiles } from '../../../daemon/health/alerts/damaged-files.ts';
+import { DamagedFiles } from '../../../daemon/member/problems/damaged-files.ts';
 import { defineState, StateFile, type StateDefinition } from '../../../daemon/system/state.ts';
 
 const empty = { a: 0, b: 0 };

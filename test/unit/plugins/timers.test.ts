@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { backoff, Timers } from '../../../plugins/timers.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { defineState, StateFile } from '../../../daemon/system/state.ts';
-import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
+import { PluginErrors } from '../../../daemon/member/problems/plugin-errors.ts';
 import { getEventListeners } from 'node:events';
 
 function setUpPlugin() {

@@ -7,7 +7,7 @@ import { systemClock } from '../../../daemon/base/clock.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import { allOperations } from '../../../daemon/operations/all-operations.ts';
 import type { OperationsDeps } from '../../../daemon/operations/all-operations.ts';
-import type { AuditEntry } from '../../../daemon/operations/audit/audit-line.ts';
+import type { AuditEntry } from '../../../daemon/member/audit/audit-line.ts';
 import { Bus } from '../../../daemon/operations/bus.ts';
 import type { Right } from '../../../daemon/operations/bus.ts';
 import { blamedSite } from '../../../plugins/sites/host/draft.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Blobs, Plugin, RunningPlugin } from '../../../plugins/api.ts';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
-import { PluginHost } from '../../../daemon/reconcile/plugin-host.ts';
+import { PluginHost } from '../../../daemon/process/reconcile/plugin-host.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { ManualClock, settled } from './manual-clock.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { DesiredView, ItemFailure, ReconcileOutcome } from '../../../plugins/api.ts';
 import { makeConfig } from '../../../daemon/base/config.ts';
-import { Reconciler } from '../../../daemon/reconcile/reconciler.ts';
+import { Reconciler } from '../../../daemon/process/reconcile/reconciler.ts';
 import { ManualClock, settled } from './manual-clock.ts';
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };

@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { systemClock as clock } from '../../../daemon/base/clock.ts';
 import { silentLog as log } from '../../../daemon/base/logger.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { BlobStore } from '../../../daemon/store/blobs.ts';
 import { registryMount } from '../../../plugins/registry/server.ts';
 import { Uploads, uploadsKey } from '../../../plugins/registry/uploads.ts';

@@ -8,7 +8,7 @@ import { hex } from '../../../crdt/ids.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';
 import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
-import type { HostContext } from '../../../daemon/plugin.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { createEntry } from '../../../plugins/secrets/vault/entry.ts';
 import { Memory } from '../../../plugins/secrets/vault/memory.ts';
 import { SecretStore } from '../../../plugins/secrets/vault/secret-store.ts';

@@ -1,6 +1,6 @@
 /** Tests the alert text for a signature that was made after its login was revoked. */
 import { expect, test } from 'vitest';
-import { AccessProblems } from '../../../daemon/health/alerts/access-problems.ts';
+import { AccessProblems } from '../../../daemon/member/problems/access-problems.ts';
 import type { Roster } from '../../../daemon/replication/access/roster.ts';
 
 const roster = {

@@ -1,5 +1,5 @@
 /** All plugins keep their operations, but only those that hold data run on simulated hosts. */
-import type { DaemonPlugin } from '../../../../daemon/plugin.ts';
+import type { DaemonPlugin } from '../../../../daemon/process/plugin.ts';
 import {
   daemonPluginOwners as owners,
   daemonPlugins as all,

@@ -2,8 +2,8 @@
  * Manages this host's workload: its plugins, the reconcile loop that drives them, and their part of the desired state.
  * It exists while the host is a member, and stopping it leaves all containers running.
  */
-import { dockerPlugin, dockerKey, type RunningDocker } from '../plugins/docker/plugin.ts';
-import { inventoryPlugin, inventoryKey } from '../plugins/inventory/inventory.ts';
+import { dockerPlugin, dockerKey, type RunningDocker } from '../../plugins/docker/plugin.ts';
+import { inventoryPlugin, inventoryKey } from '../../plugins/inventory/inventory.ts';
 import {
   portForwarder,
   secretSource,
@@ -11,40 +11,40 @@ import {
   type ReconcileOutcome,
   type PluginKey,
   type RunningPlugin,
-} from '../plugins/api.ts';
-import type { ContainerRuntime } from '../plugins/container-runtime.ts';
-import type { HostId } from '../crdt/ids.ts';
-import { type InstancesFact, instancesTopic } from '../crdt/facts/instances-fact.ts';
-import { keepBlobReplicas } from './member/blob-replicas.ts';
-import { serviceProject } from './member/service-project.ts';
-import { StartupWait } from './member/startup-wait.ts';
-import type { BlobTransfer } from './net/blob-transfer.ts';
-import { ClusterError } from './base/errors.ts';
-import { idleScale } from './base/idle-scale.ts';
-import type { Symptom } from './base/problem.ts';
-import { hostFaults } from './health/alerts/host-faults.ts';
-import { DataDisks } from './load/data-disks.ts';
-import { LoadHistory } from './load/load-history.ts';
-import type { Random, Timer } from './base/ports.ts';
-import { reportedInstances } from './plan/reported.ts';
-import { writtenDirectories } from './plan/data/written-paths.ts';
+} from '../../plugins/api.ts';
+import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
+import type { HostId } from '../../crdt/ids.ts';
+import { type InstancesFact, instancesTopic } from '../../crdt/facts/instances-fact.ts';
+import { keepBlobReplicas } from '../member/blob-replicas.ts';
+import { serviceProject } from '../member/service-project.ts';
+import { StartupWait } from '../member/startup-wait.ts';
+import type { BlobTransfer } from '../net/blob-transfer.ts';
+import { ClusterError } from '../base/errors.ts';
+import { idleScale } from '../base/idle-scale.ts';
+import type { Symptom } from '../base/problem.ts';
+import { hostFaults } from '../health/alerts/host-faults.ts';
+import { DataDisks } from '../load/data-disks.ts';
+import { LoadHistory } from '../load/load-history.ts';
+import type { Random, Timer } from '../base/ports.ts';
+import { reportedInstances } from '../plan/reported.ts';
+import { writtenDirectories } from '../plan/data/written-paths.ts';
 import { PluginHost, type Started } from './reconcile/plugin-host.ts';
 import { Reconciler, withReconcile } from './reconcile/reconciler.ts';
-import { removeGates } from './exclusive/guard-process.ts';
-import { applyStorageReadiness, storageControl } from './exclusive/storage-readiness.ts';
-import { storageDriver, type StorageDriver, volumeDriver } from '../plugins/storage-api.ts';
-import { daemonPluginOwners, daemonPlugins } from '../plugins/generated/daemon.ts';
+import { removeGates } from '../exclusive/guard-process.ts';
+import { applyStorageReadiness, storageControl } from '../exclusive/storage-readiness.ts';
+import { storageDriver, type StorageDriver, volumeDriver } from '../../plugins/storage-api.ts';
+import { daemonPluginOwners, daemonPlugins } from '../../plugins/generated/daemon.ts';
 import type { HostPart, HostContext } from './plugin.ts';
-import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
-import { defaultConfig } from './base/config.ts';
-import { scaledTimeouts } from './member/timeouts.ts';
-import { collectBlobs } from './member/blob-collection.ts';
-import { withHostServices } from '../plugins/host-services/plugin.ts';
-import { linkTargets } from '../crdt/levels.ts';
-import { isWitness } from '../crdt/witness-hosts.ts';
-import { Timers } from '../plugins/timers.ts';
-import { isCode } from './base/system-calls.ts';
-import { memoized } from '../crdt/memoized.ts';
+import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
+import { defaultConfig } from '../base/config.ts';
+import { scaledTimeouts } from '../member/timeouts.ts';
+import { collectBlobs } from '../member/blob-collection.ts';
+import { withHostServices } from '../../plugins/host-services/plugin.ts';
+import { linkTargets } from '../../crdt/levels.ts';
+import { isWitness } from '../../crdt/witness-hosts.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { isCode } from '../base/system-calls.ts';
+import { memoized } from '../../crdt/memoized.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,

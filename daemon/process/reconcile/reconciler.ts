@@ -11,12 +11,12 @@ import type {
   ItemFailure,
   ReconcileOutcome,
   RunningPlugin,
-} from '../../plugins/api.ts';
-import type { Config } from '../base/config.ts';
-import type { Clock, Log, Random, Timer } from '../base/ports.ts';
-import { reasonOf } from '../base/errors.ts';
+} from '../../../plugins/api.ts';
+import type { Config } from '../../base/config.ts';
+import type { Clock, Log, Random, Timer } from '../../base/ports.ts';
+import { reasonOf } from '../../base/errors.ts';
 import type { Started } from './plugin-host.ts';
-import { Timers, backoff } from '../../plugins/timers.ts';
+import { Timers, backoff } from '../../../plugins/timers.ts';
 
 /** The timeout after which a run is aborted and retried. It is long because a run may pull images. */
 const runLimitMs = 15 * 60_000;

@@ -2,14 +2,14 @@
  * The job run history that hosts share with each other. A host that takes over a job also adopts its known history, so
  * the history survives the loss of the host that recorded it.
  */
-import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
-import type { HostId, ObjectId } from '../../crdt/ids.ts';
-import type { OutputLine } from '../../plugins/container-runtime.ts';
-import type { NodeApi } from '../node-api.ts';
+import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
+import type { HostId, ObjectId } from '../../../crdt/ids.ts';
+import type { OutputLine } from '../../../plugins/container-runtime.ts';
+import type { NodeApi } from '../../node-api.ts';
 import { z } from 'zod';
-import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
-import { type Parsed, listOf, optional, textAs, numberOrZero } from '../../crdt/shapes.ts';
-import { defineState } from '../system/state.ts';
+import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
+import { type Parsed, listOf, optional, textAs, numberOrZero } from '../../../crdt/shapes.ts';
+import { defineState } from '../../system/state.ts';
 
 export const runsMax = 10;
 /** The maximum number of runs that one host publishes across all jobs, which keeps its published status small. */

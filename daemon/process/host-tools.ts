@@ -7,7 +7,7 @@ import { DeploymentLogs } from '../projects/deployment-log.ts';
 import { measureData } from '../projects/measure-data.ts';
 import { freeBytes } from '../load/free-bytes.ts';
 import type { MemberLifecycle } from './lifecycle.ts';
-import type { AuditLog } from '../operations/audit/audit-log.ts';
+import type { AuditLog } from '../member/audit/audit-log.ts';
 import type { TokenIssuer } from '../operations/operators/logins.ts';
 import { describeLogin } from '../operations/operators/operator.ts';
 import type { HostTools } from '../operations/tools.ts';
@@ -15,7 +15,7 @@ import { installCommand } from '../system/packages.ts';
 import { tryProgram } from '../system/try-program.ts';
 import { isInContainer } from '../system/container.ts';
 import { keysFilesIn } from '../trust/recovery.ts';
-import type { MachineControl } from './machine-control.ts';
+import type { MachineControl } from '../member/machine-control.ts';
 import { signedAuthority } from '../trust/proof.ts';
 import { tryConnect } from '../system/try-connect.ts';
 

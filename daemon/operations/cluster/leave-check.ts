@@ -1,9 +1,9 @@
 /** Checks for sole copies on a host that leaves the cluster: before it hands its leases over, and again afterward. */
-import type { CopySources, SoleCopy } from '../operations/data/copy-survey.ts';
-import { isLastHost, refuseSoleCopies, soleCopies } from '../operations/data/sole-copies.ts';
-import type { NodeApi } from '../node-api.ts';
-import type { Clock } from '../base/ports.ts';
-import { Timers } from '../../plugins/timers.ts';
+import type { CopySources, SoleCopy } from '../data/copy-survey.ts';
+import { isLastHost, refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
+import type { NodeApi } from '../../node-api.ts';
+import type { Clock } from '../../base/ports.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 /** How long the new holders have to report which data they took over. */
 const settleMsMax = 10_000;

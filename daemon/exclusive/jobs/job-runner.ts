@@ -8,23 +8,23 @@
  * the run, even if other hosts never learn of it. See the ADR on jobs in `daemon/docs/adr/`.
  */
 import { join } from 'node:path';
-import { type InstanceFact, instancesTopic } from '../../crdt/facts/instances-fact.ts';
-import type { ObjectId } from '../../crdt/ids.ts';
-import type { Service } from '../../crdt/objects.ts';
-import type { PlanInputs } from '../../crdt/plan.ts';
-import { asClusterError } from '../base/errors.ts';
-import type { WithLease } from '../exclusive/hold.ts';
-import { epochsPerTick, jobLeaseOf } from '../exclusive/periodic-tasks.ts';
-import type { Epoch, LeaseName } from '../lease/model.ts';
-import type { NodeApi } from '../node-api.ts';
-import { leaseNameOfService } from '../plan/leases/leases.ts';
-import type { DesiredJobRun, StatePlace } from '../../plugins/api.ts';
-import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
-import { timestampFromMs } from '../base/timestamps.ts';
-import { reportedInstances } from '../plan/reported.ts';
-import type { Clock, Log } from '../base/ports.ts';
-import { LatestFile } from '../store/latest-file.ts';
-import { zoneOffset } from '../base/time-zones.ts';
+import { type InstanceFact, instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import type { ObjectId } from '../../../crdt/ids.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import { asClusterError } from '../../base/errors.ts';
+import type { WithLease } from '../hold.ts';
+import { epochsPerTick, jobLeaseOf } from '../periodic-tasks.ts';
+import type { Epoch, LeaseName } from '../../lease/model.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { leaseNameOfService } from '../../plan/leases/leases.ts';
+import type { DesiredJobRun, StatePlace } from '../../../plugins/api.ts';
+import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
+import { timestampFromMs } from '../../base/timestamps.ts';
+import { reportedInstances } from '../../plan/reported.ts';
+import type { Clock, Log } from '../../base/ports.ts';
+import { LatestFile } from '../../store/latest-file.ts';
+import { zoneOffset } from '../../base/time-zones.ts';
 import { countSkipped, dueRun, lateMsMax, type Due } from './due-run.ts';
 import { outcomeOf, type RunSituation } from './run-outcome.ts';
 import {
@@ -41,9 +41,9 @@ import {
   type RunRecord,
   runsState,
 } from './runs.ts';
-import { readState } from '../system/state.ts';
-import { Timers } from '../../plugins/timers.ts';
-import { memoized } from '../../crdt/memoized.ts';
+import { readState } from '../../system/state.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 export interface JobRunnerOptions extends StatePlace {
   readonly node: Pick<

@@ -6,16 +6,16 @@
  * Each host watches only the few hosts that follow it in ID order, so the cost does not grow with the cluster.
  */
 import { join } from 'node:path';
-import type { NodeId } from '../../crdt/ids.ts';
-import { reasonOf } from '../base/errors.ts';
-import type { FactEntry } from '../node-api.ts';
-import type { AuditHead, SeenHead } from '../operations/audit/audit-line.ts';
-import type { Clock, Log } from '../base/ports.ts';
-import { writeSecretFile } from '../trust/secret-file.ts';
+import type { NodeId } from '../../../crdt/ids.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { FactEntry } from '../../node-api.ts';
+import type { AuditHead, SeenHead } from './audit-line.ts';
+import type { Clock, Log } from '../../base/ports.ts';
+import { writeSecretFile } from '../../trust/secret-file.ts';
 import { z } from 'zod';
-import { defineFact } from '../../crdt/facts/topic.ts';
-import { defineState, readState } from '../system/state.ts';
-import type { StatePlace } from '../../plugins/api.ts';
+import { defineFact } from '../../../crdt/facts/topic.ts';
+import { defineState, readState } from '../../system/state.ts';
+import type { StatePlace } from '../../../plugins/api.ts';
 
 const auditHead = z.object({ seq: z.int(), hash: z.string().max(64) });
 export const auditTopic = defineFact('audit', auditHead);

@@ -2,10 +2,10 @@
  * Starts plugins in order and stops them in reverse. If a plugin fails or is slow to start, the node reports
  * it and continues, then adds the plugin once it has started. Failed starts are retried with exponential backoff.
  */
-import type { Plugin, PluginContext, RunningPlugin } from '../../plugins/api.ts';
-import { reasonOf } from '../base/errors.ts';
-import type { Clock } from '../base/ports.ts';
-import { backoff, Timers } from '../../plugins/timers.ts';
+import type { Plugin, PluginContext, RunningPlugin } from '../../../plugins/api.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import { backoff, Timers } from '../../../plugins/timers.ts';
 
 /** How long to wait for a plugin to start. It may still finish starting afterward. */
 const startLimitMs = 10_000;

@@ -2,16 +2,16 @@
  * The `NodeApi` of an environment that this host is not in. It computes plans when an operator asks, but never evaluates
  * them, and knows the leases only from what that environment's hosts publish.
  */
-import type { ClusterId } from '../crdt/ids.ts';
+import type { ClusterId } from '../../../crdt/ids.ts';
 import { EnvNode, type NodeParts } from './env-node.ts';
-import { reportedLeases } from './exclusive/reported-leases.ts';
-import type { NodeApi } from './node-api.ts';
-import { VolumeData } from './plan/data/volume-data.ts';
-import type { PlanningLeases } from './plan/leases/planning-leases.ts';
-import type { PlanningOptions } from './plan/planning-options.ts';
-import { Planning } from './plan/planning.ts';
-import { instancesTopic } from '../crdt/facts/instances-fact.ts';
-import { rolloutStepsTopic } from '../crdt/facts/rollout-steps-fact.ts';
+import { reportedLeases } from '../../exclusive/reported-leases.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { VolumeData } from '../../plan/data/volume-data.ts';
+import type { PlanningLeases } from '../../plan/leases/planning-leases.ts';
+import type { PlanningOptions } from '../../plan/planning-options.ts';
+import { Planning } from '../../plan/planning.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { rolloutStepsTopic } from '../../../crdt/facts/rollout-steps-fact.ts';
 
 export class OtherEnvNode extends EnvNode implements NodeApi {
   readonly env: string;

@@ -25,23 +25,27 @@ import { createRemoteCaller, serveRemoteCalls } from '../operations/remote.ts';
 import { noLeases, type PlanningLeases } from '../plan/leases/planning-leases.ts';
 import { BlobStore } from '../store/blobs.ts';
 import type { JoinAttempt } from '../trust/join-server.ts';
-import { Workload } from '../workload.ts';
-import { LocalMember, type MemberSettings, type MemberState } from './local-member.ts';
+import { Workload } from './workload.ts';
+import { LocalMember, type MemberSettings, type MemberState } from '../member/local-member.ts';
 import { alertReminder } from '../health/alerts/alert-rows.ts';
 import type { Api } from '../api/create-api.ts';
 import { localAddresses, reachableAt } from '../net/local-addresses.ts';
 import { addressPort } from '../net/format-address.ts';
-import type { MachineControl } from './machine-control.ts';
+import type { MachineControl } from '../member/machine-control.ts';
 import { exitGuard } from '../exclusive/leave.ts';
-import { blobAccess } from './blob-access.ts';
+import { blobAccess } from '../member/blob-access.ts';
 import { originCheck } from '../trust/call-origin.ts';
 import type { DoctorAnswer } from '../health/doctor/doctor-answers.ts';
 import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
 import type { InviteDeps } from '../operations/cluster/invite.ts';
 import type { SoleCopy } from '../operations/data/copy-survey.ts';
 import { lossRecord } from '../operations/data/sole-copies.ts';
-import { factAsker, serveFacts, type AskFact } from './current-facts.ts';
-import { ownSoleCopies, refuseToLeave, soleCopiesAfterHandover } from './leave-check.ts';
+import { factAsker, serveFacts, type AskFact } from '../member/current-facts.ts';
+import {
+  ownSoleCopies,
+  refuseToLeave,
+  soleCopiesAfterHandover,
+} from '../operations/cluster/leave-check.ts';
 import { callOf } from '../operations/call.ts';
 
 export interface DaemonSettings extends MemberSettings {

@@ -1,5 +1,5 @@
 /** Maps host IDs to host names for display. */
-import type { NodeApi } from './node-api.ts';
+import type { NodeApi } from '../node-api.ts';
 
 /**
  * Matches a host ID. Messages from the guard process, which manages leases, contain IDs because it does not know host

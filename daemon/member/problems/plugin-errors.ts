@@ -2,14 +2,14 @@
  * Keeps the errors of plugins from ending the daemon. All hosts have the same configuration and facts, so an input
  * that a plugin cannot handle would otherwise end every daemon at once, and again at each start.
  */
-import type { PluginError } from '../../plugins/api.ts';
-import { isCode } from '../base/system-calls.ts';
-import { Timers } from '../../plugins/timers.ts';
-import { reasonOf } from '../base/errors.ts';
-import type { HookResult, PluginCalls } from '../base/plugin-calls.ts';
-import type { Clock, Log } from '../base/ports.ts';
-import { logLocation } from './alerts/log-location.ts';
-import type { Problem, Symptom } from '../base/problem.ts';
+import type { PluginError } from '../../../plugins/api.ts';
+import { isCode } from '../../base/system-calls.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { HookResult, PluginCalls } from '../../base/plugin-calls.ts';
+import type { Clock, Log } from '../../base/ports.ts';
+import { logLocation } from './log-location.ts';
+import type { Problem, Symptom } from '../../base/problem.ts';
 
 const reasonCharsMax = 200;
 

@@ -1,7 +1,7 @@
 /** Derives the outcome of a job run from the container state that the engine reports. */
-import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { RunRecord } from './runs.ts';
-import { instanceReason } from '../../crdt/facts/instance-reason.ts';
+import { instanceReason } from '../../../crdt/facts/instance-reason.ts';
 
 /** The time allowed for pulling the image and creating the container. */
 const startMsMax = 15 * 60_000;

@@ -2,7 +2,7 @@
  * Schedules timed work and change notifications for a node's components. A single timer fires at the earliest deadline
  * of any component. Changes made in the same event loop iteration result in one notification.
  */
-import type { Clock, Timer } from './base/ports.ts';
+import type { Clock, Timer } from '../../base/ports.ts';
 
 export interface TickSchedulerOptions {
   readonly clock: Clock;

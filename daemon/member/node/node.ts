@@ -2,35 +2,35 @@
  * The running node. It routes each event and each `NodeApi` call to the responsible component, and contains no protocol
  * logic itself. Handlers are synchronous and run to completion.
  */
-import type { Container } from '../crdt/document/document.ts';
-import type { ClusterId, HostId, NodeId, SessionId } from '../crdt/ids.ts';
-import { knownLevel } from '../crdt/levels.ts';
-import { AccessProblems, bypassKind } from './health/alerts/access-problems.ts';
-import { Exclusions } from './member/exclusion.ts';
-import { Membership, type StatusChange } from './membership/membership.ts';
-import type { DocName, NodeApi, MemberInfo } from './node-api.ts';
-import type { DataFile, VolumeData } from './plan/data/volume-data.ts';
-import { noLeases, type PlanningLeases } from './plan/leases/planning-leases.ts';
-import { Planning } from './plan/planning.ts';
-import type { Damage } from './base/ports.ts';
-import type { RosterOutcome } from './replication/access/roster.ts';
-import { isInSync } from './replication/replication-progress.ts';
-import { EventLog } from './replication/event-log.ts';
-import { KnownHosts } from './replication/known-hosts.ts';
-import { Replica } from './replication/replica.ts';
-import type { Change, ReplicaOptions } from './replication/replica-options.ts';
-import { decodeMessage, encodeMessage } from './replication/wire.ts';
-import { zoneOffset } from './base/time-zones.ts';
+import type { Container } from '../../../crdt/document/document.ts';
+import type { ClusterId, HostId, NodeId, SessionId } from '../../../crdt/ids.ts';
+import { knownLevel } from '../../../crdt/levels.ts';
+import { AccessProblems, bypassKind } from '../problems/access-problems.ts';
+import { Exclusions } from '../exclusion.ts';
+import { Membership, type StatusChange } from '../../membership/membership.ts';
+import type { DocName, NodeApi, MemberInfo } from '../../node-api.ts';
+import type { DataFile, VolumeData } from '../../plan/data/volume-data.ts';
+import { noLeases, type PlanningLeases } from '../../plan/leases/planning-leases.ts';
+import { Planning } from '../../plan/planning.ts';
+import type { Damage } from '../../base/ports.ts';
+import type { RosterOutcome } from '../../replication/access/roster.ts';
+import { isInSync } from '../../replication/replication-progress.ts';
+import { EventLog } from '../../replication/event-log.ts';
+import { KnownHosts } from '../../replication/known-hosts.ts';
+import { Replica } from '../../replication/replica.ts';
+import type { Change, ReplicaOptions } from '../../replication/replica-options.ts';
+import { decodeMessage, encodeMessage } from '../../replication/wire.ts';
+import { zoneOffset } from '../../base/time-zones.ts';
 import { TickScheduler } from './tick-scheduler.ts';
-import type { SignedBytes } from '../crdt/records.ts';
-import type { DesiredView } from '../plugins/api.ts';
+import type { SignedBytes } from '../../../crdt/records.ts';
+import type { DesiredView } from '../../../plugins/api.ts';
 import { EnvNode, type NodeParts } from './env-node.ts';
 import { OtherEnvNode } from './other-env-node.ts';
-import type { PlanningOptions } from './plan/planning-options.ts';
-import { idleScale } from './base/idle-scale.ts';
-import { rolloutStepsTopic } from '../crdt/facts/rollout-steps-fact.ts';
-import { heartbeatTopic } from './replication/facts.ts';
-import { directCalls, type PluginCalls } from './base/plugin-calls.ts';
+import type { PlanningOptions } from '../../plan/planning-options.ts';
+import { idleScale } from '../../base/idle-scale.ts';
+import { rolloutStepsTopic } from '../../../crdt/facts/rollout-steps-fact.ts';
+import { heartbeatTopic } from '../../replication/facts.ts';
+import { directCalls, type PluginCalls } from '../../base/plugin-calls.ts';
 
 export interface NodeOptions extends Pick<
   ReplicaOptions,

@@ -1,23 +1,23 @@
 /** Implements the part of `NodeApi` that covers one environment, whether or not this host belongs to it. */
-import { clusterDoc } from '../crdt/environments.ts';
-import type { NodeId } from '../crdt/ids.ts';
-import { storageFilesOf } from './exclusive/storage-facts.ts';
-import { hostNames } from './host-names.ts';
-import type { DocName, NodeApi } from './node-api.ts';
-import { isDataKnown } from './plan/data/volume-data.ts';
-import type { PlanningLeases } from './plan/leases/planning-leases.ts';
-import type { PlanningOptions } from './plan/planning-options.ts';
-import type { Planning } from './plan/planning.ts';
-import { operatorPrivileges } from './replication/access/operator-privileges.ts';
-import { changesBy } from './replication/changes-by.ts';
-import { eventsTopic, type EventLog } from './replication/event-log.ts';
-import { createdTogether, listConflicts, readerOfPromotions } from './replication/history.ts';
-import type { KnownHosts } from './replication/known-hosts.ts';
-import { PastEdits } from './replication/past-edits.ts';
-import { approvalState } from './replication/plans/approvals.ts';
-import type { Replica } from './replication/replica.ts';
-import { spreadOf } from './replication/replication-progress.ts';
-import { instancesTopic } from '../crdt/facts/instances-fact.ts';
+import { clusterDoc } from '../../../crdt/environments.ts';
+import type { NodeId } from '../../../crdt/ids.ts';
+import { storageFilesOf } from '../../exclusive/storage-facts.ts';
+import { hostNames } from '../host-names.ts';
+import type { DocName, NodeApi } from '../../node-api.ts';
+import { isDataKnown } from '../../plan/data/volume-data.ts';
+import type { PlanningLeases } from '../../plan/leases/planning-leases.ts';
+import type { PlanningOptions } from '../../plan/planning-options.ts';
+import type { Planning } from '../../plan/planning.ts';
+import { operatorPrivileges } from '../../replication/access/operator-privileges.ts';
+import { changesBy } from '../../replication/changes-by.ts';
+import { eventsTopic, type EventLog } from '../../replication/event-log.ts';
+import { createdTogether, listConflicts, readerOfPromotions } from '../../replication/history.ts';
+import type { KnownHosts } from '../../replication/known-hosts.ts';
+import { PastEdits } from '../../replication/past-edits.ts';
+import { approvalState } from '../../replication/plans/approvals.ts';
+import type { Replica } from '../../replication/replica.ts';
+import { spreadOf } from '../../replication/replication-progress.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 export interface NodeParts {
   readonly replica: Replica;

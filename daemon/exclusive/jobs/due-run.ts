@@ -4,11 +4,11 @@
  * A run may start late by up to an hour or half the job's interval, whichever is less. If several runs were missed,
  * only the latest one is started late. Manually requested runs have priority.
  */
-import { runOnce } from '../../crdt/kinds/run.ts';
-import type { Service } from '../../crdt/objects.ts';
-import { readSchedule } from '../../crdt/schedule/schedule.ts';
-import type { ZoneOffset } from '../plan/schedule/local-time.ts';
-import { nextTime } from '../plan/schedule/schedule-times.ts';
+import { runOnce } from '../../../crdt/kinds/run.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import { readSchedule } from '../../../crdt/schedule/schedule.ts';
+import type { ZoneOffset } from '../../plan/schedule/local-time.ts';
+import { nextTime } from '../../plan/schedule/schedule-times.ts';
 import { isManual, runNumber, tickOf, type RunRecord } from './runs.ts';
 
 export const lateMsMax = 3_600_000;

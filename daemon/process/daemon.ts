@@ -2,28 +2,28 @@
  * The daemon process. It locks the state directory, serves the unix socket from startup, and implements `init`, `join`
  * and `leave` (`Lifecycle`). Everything that exists only while the host is a member is in `member/lifecycle.ts`.
  */
-import { isHeld } from '../crdt/held-hosts.ts';
+import { isHeld } from '../../crdt/held-hosts.ts';
 import { existsSync, rmSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join as joinPath } from 'node:path';
-import { PageSource } from '../bootstrap/page-source.ts';
-import { createApi, type Api } from './api/create-api.ts';
-import { TokenTable } from './api/tokens.ts';
-import { defaultConfig } from './base/config.ts';
-import { invalid, ClusterError, reasonOf } from './base/errors.ts';
-import { createHostTools } from './member/host-tools.ts';
-import { JoinFiles } from './member/join-files.ts';
-import { waitForFirstContact } from './member/first-contact.ts';
-import { warningMark } from './operations/wire.ts';
-import { MemberLifecycle, type DaemonSettings } from './member/lifecycle.ts';
-import { readMembership, writeMembership, type Membership } from './member/membership-file.ts';
-import { fetchRoster } from './member/roster-recovery.ts';
-import { StateDir } from './member/state-dir.ts';
+import { PageSource } from '../../bootstrap/page-source.ts';
+import { createApi, type Api } from '../api/create-api.ts';
+import { TokenTable } from '../api/tokens.ts';
+import { defaultConfig } from '../base/config.ts';
+import { invalid, ClusterError, reasonOf } from '../base/errors.ts';
+import { createHostTools } from './host-tools.ts';
+import { JoinFiles } from './join-files.ts';
+import { waitForFirstContact } from '../member/first-contact.ts';
+import { warningMark } from '../operations/wire.ts';
+import { MemberLifecycle, type DaemonSettings } from './lifecycle.ts';
+import { readMembership, writeMembership, type Membership } from '../member/membership-file.ts';
+import { fetchRoster } from '../member/roster-recovery.ts';
+import { StateDir } from '../member/state-dir.ts';
 import { collectMetrics } from './metrics.ts';
-import { assertPortFree } from './net/free-port.ts';
-import { allOperations } from './operations/all-operations.ts';
-import { Bus } from './operations/bus.ts';
+import { assertPortFree } from '../net/free-port.ts';
+import { allOperations } from '../operations/all-operations.ts';
+import { Bus } from '../operations/bus.ts';
 import type {
   ClusterAccess,
   Control,
@@ -34,21 +34,21 @@ import type {
   LeaveOutcome,
   LeaveRequest,
   Lifecycle,
-} from './operations/cluster/lifecycle.ts';
-import { bootstrapCluster } from './trust/authority.ts';
-import { Displays, displaysFile } from './trust/displays.ts';
-import { dnsLabelOf } from './trust/identity.ts';
-import { writeIssuingKey } from './trust/issuing-key.ts';
-import { join } from './trust/join-client.ts';
-import type { JoinAttempt } from './trust/join-server.ts';
-import type { Login } from './trust/login-files.ts';
-import { recoveryFileText } from './trust/recovery.ts';
-import { writeSecretFile } from './trust/secret-file.ts';
-import { pinnedScript } from '../bootstrap/join-script.ts';
-import { knownLevel, newEnvironmentPuts } from '../crdt/levels.ts';
-import type { EditSession, NodeApi } from './node-api.ts';
-import type { MachineControl } from './member/machine-control.ts';
-import { discardRuntime, silenceGuard } from './member/discard-runtime.ts';
+} from '../operations/cluster/lifecycle.ts';
+import { bootstrapCluster } from '../trust/authority.ts';
+import { Displays, displaysFile } from '../trust/displays.ts';
+import { dnsLabelOf } from '../trust/identity.ts';
+import { writeIssuingKey } from '../trust/issuing-key.ts';
+import { join } from '../trust/join-client.ts';
+import type { JoinAttempt } from '../trust/join-server.ts';
+import type { Login } from '../trust/login-files.ts';
+import { recoveryFileText } from '../trust/recovery.ts';
+import { writeSecretFile } from '../trust/secret-file.ts';
+import { pinnedScript } from '../../bootstrap/join-script.ts';
+import { knownLevel, newEnvironmentPuts } from '../../crdt/levels.ts';
+import type { EditSession, NodeApi } from '../node-api.ts';
+import type { MachineControl } from '../member/machine-control.ts';
+import { discardRuntime, silenceGuard } from '../member/discard-runtime.ts';
 import {
   currentMachine,
   isOtherMachine,
@@ -56,18 +56,18 @@ import {
   readMachine,
   recordMachine,
   updateMachine,
-} from './store/machine-file.ts';
-import { stopContainers } from './exclusive/stop-containers.ts';
-import { daemonPlugins } from '../plugins/generated/daemon.ts';
-import { hintsOf } from './member/peer-addresses.ts';
-import { inventoryTopic } from '../crdt/facts/inventory-fact.ts';
-import { shortfalls } from '../crdt/facts/minimums.ts';
-import { mountKey } from './api/mount.ts';
-import { reportStep } from './operations/progress.ts';
-import { auditTopic } from './member/audit-heads.ts';
-import { Timers } from '../plugins/timers.ts';
-import { DamagedFiles } from './health/alerts/damaged-files.ts';
-import { oneAtATime } from './base/one-at-a-time.ts';
+} from '../store/machine-file.ts';
+import { stopContainers } from '../exclusive/stop-containers.ts';
+import { daemonPlugins } from '../../plugins/generated/daemon.ts';
+import { hintsOf } from '../member/peer-addresses.ts';
+import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
+import { shortfalls } from '../../crdt/facts/minimums.ts';
+import { mountKey } from '../api/mount.ts';
+import { reportStep } from '../operations/progress.ts';
+import { auditTopic } from '../member/audit/audit-heads.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { DamagedFiles } from '../member/problems/damaged-files.ts';
+import { oneAtATime } from '../base/one-at-a-time.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may

@@ -6,22 +6,22 @@ import type {
   PluginKey,
   RunningPlugin,
   StatePlace,
-} from '../plugins/api.ts';
-import type { Leases } from './exclusive/leases.ts';
-import type { Symptom } from './base/problem.ts';
-import type { LocalMember } from './member/local-member.ts';
-import type { Operation, ProjectRule } from './operations/operation.ts';
-import type { HostTools } from './operations/tools.ts';
-import type { Clock, Log } from './base/ports.ts';
-import type { Store } from './store/open-store.ts';
-import type { Paths } from './base/paths.ts';
-import type { MachineControl } from './member/machine-control.ts';
-import type { NodeApi } from './node-api.ts';
-import type { LoadHistory } from './load/load-history.ts';
-import type { DoctorAnswer } from './health/doctor/doctor-answers.ts';
-import type { Hash } from '../crdt/ids.ts';
-import type { AskFact } from './member/current-facts.ts';
-import type { Timers } from '../plugins/timers.ts';
+} from '../../plugins/api.ts';
+import type { Leases } from '../exclusive/leases.ts';
+import type { Symptom } from '../base/problem.ts';
+import type { LocalMember } from '../member/local-member.ts';
+import type { Operation, ProjectRule } from '../operations/operation.ts';
+import type { HostTools } from '../operations/tools.ts';
+import type { Clock, Log } from '../base/ports.ts';
+import type { Store } from '../store/open-store.ts';
+import type { Paths } from '../base/paths.ts';
+import type { MachineControl } from '../member/machine-control.ts';
+import type { NodeApi } from '../node-api.ts';
+import type { LoadHistory } from '../load/load-history.ts';
+import type { DoctorAnswer } from '../health/doctor/doctor-answers.ts';
+import type { Hash } from '../../crdt/ids.ts';
+import type { AskFact } from '../member/current-facts.ts';
+import type { Timers } from '../../plugins/timers.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
