@@ -14,7 +14,7 @@ import { formatJournalLine, isJournalStream, type LogLevel } from './base/journa
 import { leasePortDefault } from './lease/guard-start.ts';
 import { scaledTimeouts } from './member/timeouts.ts';
 import { createLog } from './base/logger.ts';
-import type { LoginLinkAnswer } from './operations/operators/operator-answers.ts';
+import type { LoginLinkAnswer } from './answers/operator.ts';
 import { addressPort } from './net/format-address.ts';
 import { loginLinkLines } from './operations/operators/format-login-link.ts';
 import { resolvePaths } from './base/paths.ts';

@@ -4,7 +4,7 @@
  * once.
  */
 import { ClusterError } from '../base/errors.ts';
-import type { ClientLine } from '../operations/wire.ts';
+import type { ClientLine } from '../answers/wire.ts';
 import type { Clock } from '../base/ports.ts';
 
 /**

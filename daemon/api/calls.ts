@@ -12,7 +12,7 @@ import { z } from 'zod';
 import { ClusterError, invalid, refuse } from '../base/errors.ts';
 import type { CallControl, Watched } from '../operations/bus.ts';
 import type { Caller } from '../operations/operation.ts';
-import type { CallInputBody, ClientLine } from '../operations/wire.ts';
+import type { CallInputBody, ClientLine } from '../answers/wire.ts';
 import { streamResponse } from './stream-response.ts';
 import { CallInput } from './call-input.ts';
 import type { ApiContext } from './context.ts';

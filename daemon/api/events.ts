@@ -6,7 +6,7 @@ import type { ServerResponse } from 'node:http';
 import { ClusterError } from '../base/errors.ts';
 import { hostNames } from '../member/host-names.ts';
 import type { EventEntry, NodeApi } from '../node-api.ts';
-import type { FollowedEvent } from '../operations/overview/overview-answers.ts';
+import type { FollowedEvent } from '../answers/overview.ts';
 import type { Watched } from '../operations/bus.ts';
 import { isoOf } from '../base/format-time.ts';
 import type { Clock } from '../base/ports.ts';

@@ -10,7 +10,7 @@ import {
   wireLineBytesMax,
   type PlanRows,
   type ServerLine,
-} from '../operations/wire.ts';
+} from '../answers/wire.ts';
 import { splitLines, noInput, untilDrained, parseJson } from '../operations/wire-lines.ts';
 import { toWireError } from '../operations/wire-error.ts';
 

@@ -1,5 +1,5 @@
-import type { FollowedEvent } from '../operations/overview/overview-answers.ts';
-import type { CallLine } from '../operations/wire.ts';
+import type { FollowedEvent } from '../answers/overview.ts';
+import type { CallLine } from '../answers/wire.ts';
 import type { IntroduceAnswer } from '../trust/introduce.ts';
 
 /** Response types of the API routes that are not operations, for the OpenAPI document. */

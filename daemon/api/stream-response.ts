@@ -7,7 +7,7 @@ import type { FastifyReply } from 'fastify';
 import type { CallControl } from '../operations/bus.ts';
 import type { Clock } from '../base/ports.ts';
 import { LineWriter, disconnectedError } from './lines.ts';
-import type { CallLine } from '../operations/wire.ts';
+import type { CallLine } from '../answers/wire.ts';
 import { Timers } from '../../plugins/timers.ts';
 
 interface LinesOptions {

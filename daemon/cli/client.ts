@@ -17,7 +17,7 @@ import {
   type ProgressCode,
   type ServerLine,
   type WireError,
-} from '../operations/wire.ts';
+} from '../answers/wire.ts';
 import { splitLines, untilDrained } from '../operations/wire-lines.ts';
 import { rootSocket } from './socket.ts';
 import type { AnswerTo, CallName, CallParams } from '../operations/call.ts';

@@ -6,7 +6,7 @@ import type { Desired, DesiredInput } from '../compose/file-input.ts';
 import { describeDifference } from '../compose/project-report.ts';
 import { progressHooks, show, callOperation } from './show.ts';
 import { formatUnusedFiles } from '../operations/desired/format-notes.ts';
-import { warningMark, type PlanRows, type ProgressCode } from '../operations/wire.ts';
+import { warningMark, type PlanRows, type ProgressCode } from '../answers/wire.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 import { applyConfirmedPlan } from './confirm.ts';

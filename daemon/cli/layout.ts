@@ -1,7 +1,7 @@
 /** Table layout and value formatting for terminal output. Widths are measured in code points and exclude color codes. */
 import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
 import { stripVTControlCharacters } from 'node:util';
-import type { PlanRows } from '../operations/wire.ts';
+import type { PlanRows } from '../answers/wire.ts';
 import type { Style, View } from './terminal.ts';
 
 const gap = '  ';

@@ -1,5 +1,5 @@
 /** Prints a command's progress and result, as text or as JSON. */
-import { warningMark, type ProgressCode } from '../operations/wire.ts';
+import { warningMark, type ProgressCode } from '../answers/wire.ts';
 import { camelCase } from './args.ts';
 import { planTable } from './layout.ts';
 import { plainData, plainText } from './plain-text.ts';

@@ -6,7 +6,7 @@ import { objectsIn } from '../../crdt/compose/export/objects.ts';
 import { composeText, type Exported } from '../../crdt/compose/export/project.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import { ClusterError, invalid } from '../base/errors.ts';
-import type { ProjectGround } from '../operations/projects/project-answers.ts';
+import type { ProjectGround } from '../answers/project.ts';
 import type { Desired } from './file-input.ts';
 import type { ComposeClient } from './read-project.ts';
 import { notFound } from '../base/only-match.ts';

@@ -1,6 +1,6 @@
 /** Types for a file that is ready to send to the daemon, and for details of the Compose project that it came from. */
 import type { ComposeProject } from '../../crdt/compose/read.ts';
-import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
+import type { ApplyNotes } from '../answers/apply.ts';
 import type { ProjectReport } from './project-report.ts';
 import type { Params } from '../cli/client.ts';
 

@@ -1,7 +1,7 @@
 /** Chooses the first host of a new project, checks that it leaves no data behind, and whether it can move later. */
 import { ClusterError, refuse } from '../base/errors.ts';
 import type { Desired } from './file-input.ts';
-import type { ProjectGround } from '../operations/projects/project-answers.ts';
+import type { ProjectGround } from '../answers/project.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import type { ComposeVolume, ComposeProject } from '../../crdt/compose/read.ts';
 import { gpuDevices, lacksGpu } from '../../crdt/containers/gpus.ts';

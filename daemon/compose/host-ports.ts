@@ -6,7 +6,7 @@ import {
   type Claimant,
 } from '../../crdt/addresses/host-claims.ts';
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
-import type { ProjectGround } from '../operations/projects/project-answers.ts';
+import type { ProjectGround } from '../answers/project.ts';
 import type { Desired } from './file-input.ts';
 
 /** Lists the ports and other host resources that a project cannot share with other services, as `HostClaim` keys. */

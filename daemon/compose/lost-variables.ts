@@ -5,7 +5,7 @@ import { withoutProject } from '../../crdt/compose/secrets/project-secrets.ts';
 import { secretsUsedBy } from '../../crdt/compose/secrets/uses.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import { ClusterError } from '../base/errors.ts';
-import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
+import type { DiffAnswer } from '../answers/desired.ts';
 import type { Desired } from './file-input.ts';
 import { warningNotes } from './file-messages.ts';
 import { secretsParam } from './project-secrets.ts';

@@ -1,6 +1,6 @@
 /** Pins a project to one host if it uses that host's directories or devices. */
 import { listed } from '../../crdt/listed.ts';
-import type { ProjectGround } from '../operations/projects/project-answers.ts';
+import type { ProjectGround } from '../answers/project.ts';
 import type { Desired } from './file-input.ts';
 import { refuse } from '../base/errors.ts';
 

@@ -5,10 +5,10 @@
 import type { Difference } from '../../crdt/compose/differences.ts';
 import type { ComposeMount, ComposeService } from '../../crdt/compose/reading.ts';
 import { count, firstOf, listed } from '../../crdt/listed.ts';
-import type { Protection } from '../health/protection/verdict.ts';
-import type { ApplyNotes, Survival } from '../operations/desired/apply-answers.ts';
-import type { PlanAnswer } from '../operations/edit-answers.ts';
-import type { PlanRows } from '../operations/wire.ts';
+import type { Protection } from '../answers/protection.ts';
+import type { ApplyNotes, Survival } from '../answers/apply.ts';
+import type { PlanAnswer } from '../answers/edit.ts';
+import type { PlanRows } from '../answers/wire.ts';
 
 /** These fields are a stable API: add fields, but never change or remove one. */
 export interface ProjectReport {

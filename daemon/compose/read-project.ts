@@ -13,7 +13,7 @@ import { labelPattern } from '../../crdt/file/field-reader.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
 import { hostPorts, imagesOnHost } from './host-ports.ts';
 import { ClusterError, refuse } from '../base/errors.ts';
-import type { ProjectGround } from '../operations/projects/project-answers.ts';
+import type { ProjectGround } from '../answers/project.ts';
 import { clusterName, projectsDir } from '../../crdt/compose/project-name.ts';
 import {
   hasWritableMounts,

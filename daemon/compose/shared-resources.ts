@@ -11,7 +11,7 @@ import { pathsOverlap } from '../../crdt/storage-path.ts';
 import type { Params } from '../cli/client.ts';
 import { refuse } from '../base/errors.ts';
 import { isCommit } from './file-input.ts';
-import type { ProjectGround, ProjectResources } from '../operations/projects/project-answers.ts';
+import type { ProjectGround, ProjectResources } from '../answers/project.ts';
 
 interface Problem {
   readonly reason: string;

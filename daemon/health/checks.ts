@@ -4,7 +4,7 @@ import type { NodeApi } from '../node-api.ts';
 import type { BackgroundWork, Check, OperationHooks } from '../operations/operation-hooks.ts';
 import type { HookResult } from '../base/plugin-calls.ts';
 import type { Problem } from '../base/problem.ts';
-import type { HostRow } from '../operations/hosts/host-answers.ts';
+import type { HostRow } from '../answers/host.ts';
 import { stoppedNotes } from '../operations/hosts/stopped-roles.ts';
 
 export function pluginChecks(): readonly Check[] {

@@ -12,15 +12,15 @@ import { mayFailOver, isMassFailure } from '../plan/failover/failover.ts';
 import { leaseNameOfService } from '../plan/leases/leases.ts';
 import { alertsNow, type Acknowledgement, acknowledgementOf } from './alerts/alert-rows.ts';
 import { alertsOfAll } from './alerts/alert.ts';
-import type { ConflictRow } from '../operations/history/history-answers.ts';
-import type { EventRow, AlertRow } from '../operations/overview/overview-answers.ts';
-import type { HostRow, RoleRow } from '../operations/hosts/host-answers.ts';
-import type { InstanceRow } from '../operations/services/service-answers.ts';
+import type { ConflictRow } from '../answers/history.ts';
+import type { EventRow, AlertRow } from '../answers/overview.ts';
+import type { HostRow, RoleRow } from '../answers/host.ts';
+import type { InstanceRow } from '../answers/service.ts';
 import { removedError } from '../operations/operation.ts';
 import { conflictRows } from '../operations/history/conflicts.ts';
 import { eventRows } from '../operations/overview/events.ts';
 import { hostRows, instanceRows, hasKnownState } from '../operations/hosts/host-rows.ts';
-import type { ExclusiveRow, QuorumAnswer } from '../operations/leases/lease-answers.ts';
+import type { ExclusiveRow, QuorumAnswer } from '../answers/lease.ts';
 import { exclusiveRows } from '../operations/leases/lease-rows.ts';
 import { guardedServices, worldOf, type LeaseWorld } from '../operations/leases/lease-view.ts';
 import {
@@ -47,7 +47,7 @@ import type { ObjectRef, Problem } from '../base/problem.ts';
 import type { BackgroundWork } from '../operations/operation-hooks.ts';
 import { isHome } from '../operations/environments/access.ts';
 import { protectionOf } from './protection/protection.ts';
-import type { Protection } from './protection/verdict.ts';
+import type { Protection } from '../answers/protection.ts';
 import { memoized } from '../../crdt/memoized.ts';
 
 /**

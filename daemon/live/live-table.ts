@@ -5,7 +5,7 @@
  */
 import { asClusterError, type ClusterError } from '../base/errors.ts';
 import type { Clock, Timer } from '../base/ports.ts';
-import type { LiveMessage, Topic } from './topics.ts';
+import type { LiveMessage, Topic } from '../answers/live.ts';
 import type { Snapshot } from './snapshot.ts';
 import type { NodeApi } from '../node-api.ts';
 

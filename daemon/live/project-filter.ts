@@ -1,7 +1,7 @@
 /** Reduces the live stream to what an operator who is limited to projects may see. */
 import type { EnvView } from '../../crdt/model.ts';
-import type { Finding } from '../health/findings/finding.ts';
-import type { LiveMessage } from './topics.ts';
+import type { Finding } from '../answers/finding.ts';
+import type { LiveMessage } from '../answers/live.ts';
 
 type Changes = Pick<LiveMessage, 'set' | 'gone'>;
 type Filtered = 'services' | 'findings' | 'instances';

@@ -4,8 +4,8 @@ import type { ServiceChange } from '../../crdt/plan.ts';
 import { addressPort } from '../net/format-address.ts';
 import type { NodeApi } from '../node-api.ts';
 import { isWithoutResult } from '../operations/jobs/job-status.ts';
-import type { HostRow } from '../operations/hosts/host-answers.ts';
-import type { InstanceRow } from '../operations/services/service-answers.ts';
+import type { HostRow } from '../answers/host.ts';
+import type { InstanceRow } from '../answers/service.ts';
 import { hostFactOf, instancesOf } from '../operations/hosts/host-rows.ts';
 import type { DrainedHost } from '../operations/hosts/remaining-instances.ts';
 import { leaseRows } from '../operations/leases/lease-rows.ts';
@@ -17,7 +17,14 @@ import { differencesIn } from '../health/status.ts';
 import { evaluateSlot } from '../health/services/conditions.ts';
 import { isInformational } from '../health/findings/kinds.ts';
 import { findingsIn } from '../health/findings/findings.ts';
-import type { LiveCluster, LiveDrain, LiveHost, LiveRows, LiveService, Topic } from './topics.ts';
+import type {
+  LiveCluster,
+  LiveDrain,
+  LiveHost,
+  LiveRows,
+  LiveService,
+  Topic,
+} from '../answers/live.ts';
 import { isBefore } from '../../crdt/environments.ts';
 
 const eventsMax = 200;

@@ -1,7 +1,7 @@
 /** What the metrics plugin adds to `host load`, `service load` and `/metrics`. */
 import type { PluginKey } from '../../plugins/api.ts';
 import type { Metric } from '../api/metrics.ts';
-import type { UsageHistory } from '../operations/hosts/load-answers.ts';
+import type { UsageHistory } from '../answers/load.ts';
 
 export const metricsKey: PluginKey<MetricsService> = 'usage-history';
 

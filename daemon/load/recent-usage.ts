@@ -1,10 +1,5 @@
 /** Combines the samples of the last hour with the coarser records. The browser loads this file. */
-import type {
-  HostLoadAnswer,
-  LoadSeries,
-  ServiceLoadAnswer,
-  UsageName,
-} from '../operations/hosts/load-answers.ts';
+import type { HostLoadAnswer, LoadSeries, ServiceLoadAnswer, UsageName } from '../answers/load.ts';
 import { stepMs } from './samples.ts';
 import { lastOf, sum, usageNames, type UsageSeries } from './usage.ts';
 

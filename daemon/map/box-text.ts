@@ -3,7 +3,7 @@
  * the configured hosts and services, regardless of what is currently online or running, so status changes never shift
  * the layout.
  */
-import type { MapBox, MapBounds } from './response.ts';
+import type { MapBox, MapBounds } from '../answers/map.ts';
 import type { Font, Measure } from './helvetica.ts';
 import {
   boxId,

@@ -2,7 +2,7 @@
  * Positions the cluster map's boxes and lanes (framed groups of boxes) on a grid of columns, and splits them into pages
  * for printing.
  */
-import type { MapBox, MapLane } from './response.ts';
+import type { MapBox, MapLane } from '../answers/map.ts';
 import type { BoxText } from './box-text.ts';
 import {
   boxWidth,

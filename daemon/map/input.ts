@@ -2,8 +2,8 @@
  * The input for the map: the hosts, services and storage as one host sees them. Names are unique per kind and
  * environment.
  */
-import type { HostRow } from '../operations/hosts/host-answers.ts';
-import type { ServiceRow } from '../operations/services/service-answers.ts';
+import type { HostRow } from '../answers/host.ts';
+import type { ServiceRow } from '../answers/service.ts';
 
 export interface KnownHost extends Pick<HostRow, 'name' | 'state' | 'roles'> {
   /** When the host went offline, in ISO 8601 format. Null if it is online or has never been seen. */

@@ -2,7 +2,7 @@
  * Computes the position of every box and group on the cluster map. Positions depend only on the member list and the
  * configuration, so they are the same on every host and do not shift when a host fails.
  */
-import type { MapAnswer, MapLink, MapRelation } from './response.ts';
+import type { MapAnswer, MapLink, MapRelation } from '../answers/map.ts';
 import { BoxTexts, type BoxText } from './box-text.ts';
 import { widthInPdf, widthOnScreen, type Measure } from './helvetica.ts';
 import {

@@ -2,7 +2,7 @@
  * Renders a map as a PDF with searchable text. It uses only paths and the built-in Helvetica font. The output is pure
  * ASCII, so character offsets equal byte offsets.
  */
-import type { MapAnswer } from './response.ts';
+import type { MapAnswer } from '../answers/map.ts';
 import { isPrintableAscii, escapeForPdf, winAnsiCode } from './helvetica.ts';
 import { palettes, type Color } from './palette.ts';
 import type { Paper } from './layout.ts';

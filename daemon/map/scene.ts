@@ -1,5 +1,5 @@
 /** Converts a map into positioned, colored shapes, for both screen and print. */
-import type { MapAnswer, MapBox, MapLane, MapTone } from './response.ts';
+import type { MapAnswer, MapBox, MapLane, MapTone } from '../answers/map.ts';
 import type { Font } from './helvetica.ts';
 import type { Color } from './palette.ts';
 import {

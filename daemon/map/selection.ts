@@ -2,7 +2,7 @@
  * Draws the relationships of the selected box on the map: a curve to each related box, and a label that names the
  * relationship.
  */
-import type { MapAnswer, MapBox, MapBounds, MapRelation } from './response.ts';
+import type { MapAnswer, MapBox, MapBounds, MapRelation } from '../answers/map.ts';
 import { widthOnScreen } from './helvetica.ts';
 import { outlineOf, rectangle, type Shape, type Outline } from './shapes.ts';
 import { labelFont } from './sizes.ts';

@@ -1,8 +1,8 @@
 /** The status texts and severities shown on the map. */
-import type { HostState } from '../operations/hosts/host-answers.ts';
-import type { WorkState } from '../operations/services/service-answers.ts';
+import type { HostState } from '../answers/host.ts';
+import type { WorkState } from '../answers/service.ts';
 import { runText, totalsText, workClass } from '../health/services/health-classes.ts';
-import type { MapTone } from './response.ts';
+import type { MapTone } from '../answers/map.ts';
 import {
   isHost,
   isService,

@@ -1,5 +1,5 @@
 /** Renders a map as a self-contained SVG. It depends only on the API response, so it also runs in the browser. */
-import type { MapAnswer } from './response.ts';
+import type { MapAnswer } from '../answers/map.ts';
 import { palettes, type Palette, type Theme } from './palette.ts';
 import { boxShapes, headerShapes, laneShapes } from './scene.ts';
 import { selectionOf } from './selection.ts';

@@ -1,7 +1,7 @@
 /** Sends one request to several hosts, collects the responses, and lists the hosts that did not respond. */
 import type { HostView } from '../../crdt/model.ts';
 import { asClusterError, ClusterError, type ErrorCode } from '../base/errors.ts';
-import type { UnheardHost } from './unreachable-host.ts';
+import type { UnheardHost } from '../answers/unheard-host.ts';
 import type { OperationContext } from './operation.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { TypedCall } from './call.ts';

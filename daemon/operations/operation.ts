@@ -11,7 +11,7 @@ import type { LeaseApi } from '../exclusive/api.ts';
 import type { DocName, EditReceipt, EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../base/ports.ts';
 import type { Display } from '../trust/displays.ts';
-import type { PlanRows, ProgressCode } from './wire.ts';
+import type { PlanRows, ProgressCode } from '../answers/wire.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
 import type { Deployment } from '../../crdt/deployment-records.ts';
 import type { AskFact } from '../member/current-facts.ts';

@@ -1,5 +1,5 @@
 /** Reports progress that a terminal may overwrite. Warnings and results go to `context.progress`, and stay visible. */
-import type { PlanRows, ProgressCode } from './wire.ts';
+import type { PlanRows, ProgressCode } from '../answers/wire.ts';
 
 interface Reporter {
   progress(text: string, plan?: PlanRows, code?: ProgressCode): void;

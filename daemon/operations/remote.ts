@@ -30,7 +30,7 @@ import type { RosterAccess } from '../trust/roster-access.ts';
 import type { Bus, CallControl, RemoteCaller } from './bus.ts';
 import type { Caller, StreamIo } from './operation.ts';
 import { PastCalls } from './past-calls.ts';
-import type { ServerLine } from './wire.ts';
+import type { ServerLine } from '../answers/wire.ts';
 import { fromWireError, toWireError } from './wire-error.ts';
 import type { MessageStream } from '../net/rpc.ts';
 import type { OriginCheck } from '../trust/call-origin.ts';

@@ -9,9 +9,9 @@ import type { SeenHead, AuditEntry, AuditHead, AuditLine } from '../member/audit
 import type { UnauthenticatedLine } from '../member/audit/unauthenticated-log.ts';
 import type { PluginKey } from '../../plugins/api.ts';
 import type { MachineControl } from '../member/machine-control.ts';
-import type { DataSize } from '../projects/deployment-answers.ts';
+import type { DataSize } from '../answers/deployment.ts';
 import type { DeploymentLogs } from '../projects/deployment-log.ts';
-import type { LoginAnswer } from './operators/operator-answers.ts';
+import type { LoginAnswer } from '../answers/operator.ts';
 import type { DataLoss } from '../../crdt/records.ts';
 
 export interface HostTools {

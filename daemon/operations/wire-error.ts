@@ -3,7 +3,7 @@
  * host where the error occurred.
  */
 import { asClusterError, ClusterError, errorTable, type ErrorCode } from '../base/errors.ts';
-import type { WireError } from './wire.ts';
+import type { WireError } from '../answers/wire.ts';
 
 export function toWireError(error: unknown): WireError {
   const { code, message, details } = asClusterError(error);

@@ -15,7 +15,7 @@ import { invalid, ClusterError, reasonOf } from '../base/errors.ts';
 import { createHostTools } from './host-tools.ts';
 import { JoinFiles } from './join-files.ts';
 import { waitForFirstContact } from '../member/first-contact.ts';
-import { warningMark } from '../operations/wire.ts';
+import { warningMark } from '../answers/wire.ts';
 import { MemberLifecycle, type DaemonSettings } from './lifecycle.ts';
 import { readMembership, writeMembership, type Membership } from '../member/membership-file.ts';
 import { fetchRoster } from '../member/roster-recovery.ts';

@@ -35,7 +35,7 @@ import type { MachineControl } from '../member/machine-control.ts';
 import { exitGuard } from '../exclusive/leave.ts';
 import { blobAccess } from '../member/blob-access.ts';
 import { originCheck } from '../trust/call-origin.ts';
-import type { DoctorAnswer } from '../health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../answers/doctor.ts';
 import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
 import type { InviteDeps } from '../operations/cluster/invite.ts';
 import type { SoleCopy } from '../operations/data/copy-survey.ts';

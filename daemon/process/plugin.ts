@@ -18,7 +18,7 @@ import type { Paths } from '../base/paths.ts';
 import type { MachineControl } from '../member/machine-control.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { LoadHistory } from '../load/load-history.ts';
-import type { DoctorAnswer } from '../health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../answers/doctor.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import type { AskFact } from '../member/current-facts.ts';
 import type { Timers } from '../../plugins/timers.ts';

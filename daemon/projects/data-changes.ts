@@ -19,12 +19,12 @@ import { callOf } from '../operations/call.ts';
 import { earlierCopies, storageReports } from '../operations/data/earlier-copies.ts';
 import { withFiles } from '../operations/data/inspect-path.ts';
 import { newestReport, reportsOn } from '../operations/data/replicas.ts';
-import type { UnusedFiles } from '../operations/desired/apply-answers.ts';
+import type { UnusedFiles } from '../answers/apply.ts';
 import { aliveHosts, runOn } from '../operations/find-host.ts';
 import { declaredVolumes } from '../operations/images/image-config.ts';
 import { envDoc, nodeOf, type OperationContext } from '../operations/operation.ts';
 import { viewAfter } from '../operations/planning/plan-after.ts';
-import type { DataSize } from './deployment-answers.ts';
+import type { DataSize } from '../answers/deployment.ts';
 import { isProject } from './deployments.ts';
 import {
   dataDirectoryOf,

@@ -14,10 +14,10 @@ import { ClusterError, reasonOf } from '../base/errors.ts';
 import type { EditReceipt } from '../node-api.ts';
 import { editDocument } from '../operations/edit-document.ts';
 import { nodeOf, type DeploymentDetails, type OperationContext } from '../operations/operation.ts';
-import { warningMark } from '../operations/wire.ts';
+import { warningMark } from '../answers/wire.ts';
 import { Builds } from './builds.ts';
 import { dataChangesOf, ticketOf, type DataChange } from './data-changes.ts';
-import { confirmCommand } from './deployment-answers.ts';
+import { confirmCommand } from '../answers/deployment.ts';
 import type { DeploymentLogs } from './deployment-log.ts';
 import { observedState } from './deployment-rows.ts';
 import {

@@ -3,7 +3,7 @@ import { appendFile, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Masker } from '../base/masker.ts';
 import { orNull } from '../base/system-calls.ts';
-import type { LogPart } from './deployment-answers.ts';
+import type { LogPart } from '../answers/deployment.ts';
 
 const lineCharsMax = 4_000;
 const partBytesMax = 256 << 10;

@@ -12,7 +12,7 @@ import {
   logCommand,
   restoreAdvice,
   type DeploymentRow,
-} from './deployment-answers.ts';
+} from '../answers/deployment.ts';
 import {
   crashingServices,
   deploymentsOf,

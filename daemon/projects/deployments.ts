@@ -8,7 +8,7 @@ import { storageFactsOf } from '../exclusive/storage-facts.ts';
 import type { NodeApi } from '../node-api.ts';
 import { envDoc, type OperationContext } from '../operations/operation.ts';
 import { hasWritableData } from '../plan/rollout/migrations.ts';
-import { restoreAdvice } from './deployment-answers.ts';
+import { restoreAdvice } from '../answers/deployment.ts';
 
 /** A service is unstable if it begins to crash within this time after its deployment. */
 const watchedMs = 600_000;

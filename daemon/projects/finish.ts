@@ -12,7 +12,7 @@ import { nodeOf, type OperationContext } from '../operations/operation.ts';
 import { commit, isPlanStale, proposePresent } from '../operations/planning/planning.ts';
 import { waitForServices, watchMsDefault } from '../operations/services/waiting.ts';
 import { waitAtMost } from '../operations/until.ts';
-import type { OutputEnd, OutputText } from '../operations/wire.ts';
+import type { OutputEnd, OutputText } from '../answers/wire.ts';
 import { noInput } from '../operations/wire-lines.ts';
 import { withResult, type Deployer } from './deployer.ts';
 import { openDeployment } from './deployments.ts';

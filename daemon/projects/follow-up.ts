@@ -4,7 +4,7 @@ import { Limiter } from '../../plugins/docker/queues.ts';
 import { asClusterError, reasonOf } from '../base/errors.ts';
 import { nodeOf, type OperationContext } from '../operations/operation.ts';
 import type { Deployer } from './deployer.ts';
-import { logCommand } from './deployment-answers.ts';
+import { logCommand } from '../answers/deployment.ts';
 import { dataAdvice } from './deployments.ts';
 import { failureIn, finish, isUndoneOnFailure } from './finish.ts';
 

@@ -4,7 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { isAtOrBelow } from '../../crdt/files/names.ts';
 import { orNull } from '../base/system-calls.ts';
 import { runTool } from '../system/tools.ts';
-import type { DataSize } from './deployment-answers.ts';
+import type { DataSize } from '../answers/deployment.ts';
 
 const measureMsMax = 5_000;
 

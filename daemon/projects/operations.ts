@@ -19,7 +19,7 @@ import type { HostTools } from '../operations/tools.ts';
 import { until, waitAtMost } from '../operations/until.ts';
 import { buildOf } from './builds.ts';
 import { withResult, type Deployer } from './deployer.ts';
-import { logCommand, type DeploymentRow } from './deployment-answers.ts';
+import { logCommand, type DeploymentRow } from '../answers/deployment.ts';
 import { deploymentRow, deploymentRows } from './deployment-rows.ts';
 import {
   deploymentsOf,

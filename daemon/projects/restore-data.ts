@@ -8,7 +8,7 @@ import { nodeOf, type OperationContext } from '../operations/operation.ts';
 import { isApprovalOn } from '../operations/planning/approval.ts';
 import { changeServices, workPuts, type Change } from '../operations/services/service-change.ts';
 import { waitForServices } from '../operations/services/waiting.ts';
-import { restoreAdvice } from './deployment-answers.ts';
+import { restoreAdvice } from '../answers/deployment.ts';
 import { snapshotOf } from './deployments.ts';
 
 export function runningIn({ services }: EnvView, project: string): readonly Service[] {

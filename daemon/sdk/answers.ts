@@ -1,10 +1,10 @@
 /** Types that the answers of several commands share. */
 export type { HostPair, NetworkAnswer } from '../map/connections.ts';
-export type { ApplyAnswer } from '../operations/desired/desired-answers.ts';
-export type { EditAnswer, PlanAnswer } from '../operations/edit-answers.ts';
-export type { HostNote } from '../operations/hosts/host-answers.ts';
-export type { UsageHistory, UsageName } from '../operations/hosts/load-answers.ts';
-export type { ImageRow } from '../operations/images/image-answers.ts';
-export type { LoginAnswer } from '../operations/operators/operator-answers.ts';
-export type { NameRow } from '../operations/services/service-answers.ts';
-export type { UnheardHost } from '../operations/unreachable-host.ts';
+export type { ApplyAnswer } from '../answers/desired.ts';
+export type { EditAnswer, PlanAnswer } from '../answers/edit.ts';
+export type { HostNote } from '../answers/host.ts';
+export type { UsageHistory, UsageName } from '../answers/load.ts';
+export type { ImageRow } from '../answers/image.ts';
+export type { LoginAnswer } from '../answers/operator.ts';
+export type { NameRow } from '../answers/service.ts';
+export type { UnheardHost } from '../answers/unheard-host.ts';

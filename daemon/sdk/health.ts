@@ -9,4 +9,4 @@ export {
   type CheckResult,
   type NamedCheck,
 } from '../health/doctor/check-result.ts';
-export type { ProtectionReason } from '../health/protection/verdict.ts';
+export type { ProtectionReason } from '../answers/protection.ts';

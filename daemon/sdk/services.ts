@@ -23,7 +23,7 @@ export {
   servicesOfProject,
 } from '../operations/services/named-service.ts';
 export { BuildLog } from '../projects/build-log.ts';
-export { confirmCommand, logCommand, restoreAdvice } from '../projects/deployment-answers.ts';
+export { confirmCommand, logCommand, restoreAdvice } from '../answers/deployment.ts';
 export {
   crashingServices,
   deploymentsOf,

@@ -3,7 +3,7 @@
  * icon is gray while live updates are paused or disconnected.
  */
 import { effect } from '@preact/signals';
-import type { Finding } from '../health/findings/finding.ts';
+import type { Finding } from '../answers/finding.ts';
 import { isPageActive } from './data/visibility.ts';
 import { streamError } from './data/live.ts';
 import { page } from './data/base-path.ts';

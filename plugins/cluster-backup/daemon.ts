@@ -4,7 +4,7 @@ import { ClusterError, invalid } from '../../daemon/base/errors.ts';
 import { callOf, handle, runOn, selfHost } from '../../daemon/sdk/operations.ts';
 import { memberOf } from '../../daemon/operations/operation.ts';
 import { isPlanStale } from '../../daemon/sdk/edits.ts';
-import { warningMark } from '../../daemon/operations/wire.ts';
+import { warningMark } from '../../daemon/answers/wire.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import commands from './commands.ts';

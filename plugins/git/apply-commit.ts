@@ -1,7 +1,7 @@
 /** Runs `trellis apply` on a checkout, in a child process whose token is limited to the project. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { WireError } from '../../daemon/operations/wire.ts';
+import type { WireError } from '../../daemon/answers/wire.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { cliProgram } from '../../daemon/sdk/member.ts';
 import { BadCommit } from './remote.ts';

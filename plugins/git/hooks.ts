@@ -4,7 +4,7 @@ import { isSameValue } from '../../crdt/same-value.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
-import { warningMark } from '../../daemon/operations/wire.ts';
+import { warningMark } from '../../daemon/answers/wire.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { viewAfter } from '../../daemon/sdk/edits.ts';
 import { shortCommit, type GitRow } from './answers.ts';

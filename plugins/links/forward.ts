@@ -12,7 +12,7 @@ import type { Hash } from '../../crdt/ids.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { publishedBlobs } from '../promotion/service.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
-import type { ClientLine } from '../../daemon/operations/wire.ts';
+import type { ClientLine } from '../../daemon/answers/wire.ts';
 import { base64 } from '../../daemon/sdk/codes.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { OperationContext, StreamIo } from '../../daemon/operations/operation.ts';
 import { fromWireError, splitLines } from '../../daemon/sdk/network.ts';
-import { wireLineBytesMax, type ServerLine } from '../../daemon/operations/wire.ts';
+import { wireLineBytesMax, type ServerLine } from '../../daemon/answers/wire.ts';
 import { apiServerName } from '../../daemon/sdk/trust.ts';
 import type { OutgoingLink } from './answers.ts';
 import type { Call } from '../../daemon/sdk/operations.ts';

@@ -27,7 +27,7 @@ import {
   type NewValue,
   type PreparedValues,
 } from './operations/new-values.ts';
-import { warningMark } from '../../daemon/operations/wire.ts';
+import { warningMark } from '../../daemon/answers/wire.ts';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';

@@ -7,7 +7,7 @@ import type { Hash } from '../../crdt/ids.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { warningMark } from '../../daemon/operations/wire.ts';
+import { warningMark } from '../../daemon/answers/wire.ts';
 import { editAndPlan, tryDocument, viewAfter } from '../../daemon/sdk/edits.ts';
 import { putOf, readConfig } from '../../daemon/sdk/images.ts';
 import { callOf, runOn, type ParamsOf } from '../../daemon/sdk/operations.ts';

@@ -1,6 +1,6 @@
 /** Measures notifications and the usage history beside Prometheus, Alertmanager and the node exporter. */
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { ServiceLoadAnswer } from '../../daemon/operations/hosts/load-answers.ts';
+import type { ServiceLoadAnswer } from '../../daemon/answers/load.ts';
 import { encodeLine } from '../../plugins/logs/store/line.ts';
 import { segmentBytesMax } from '../../plugins/logs/store/segments.ts';
 import { SeriesWriter } from '../../plugins/logs/store/writer.ts';

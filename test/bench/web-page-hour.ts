@@ -4,8 +4,8 @@
  */
 import type { Browser, Page, Route } from 'playwright-core';
 import { snapshotOf } from '../../daemon/live/snapshot.ts';
-import type { LiveMessage, LiveService } from '../../daemon/live/topics.ts';
-import type { EventRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { LiveMessage, LiveService } from '../../daemon/answers/live.ts';
+import type { EventRow } from '../../daemon/answers/overview.ts';
 import { situationOf } from '../../daemon/health/situation.ts';
 import { pageOf } from '../page/browser.ts';
 import type { PageWorld } from '../page/world.ts';

@@ -1,7 +1,7 @@
 /** Hosts publish their own addresses, so an address can change at any time without a configuration change. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';

@@ -1,6 +1,6 @@
 /** Two operators on two real hosts deploy a service in an environment that requires approval. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { PlanAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { PlanAnswer } from '../../daemon/answers/edit.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -1,8 +1,8 @@
 /** An emulated arm64 machine without Docker is the witness of two x86 servers. The tests run in order. */
 import { copyFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
-import type { InviteAnswer } from '../../daemon/operations/cluster/invite-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
+import type { InviteAnswer } from '../../daemon/answers/invite.ts';
 import { eventually } from '../await.ts';
 import { arm64System } from '../testbed/arm64-system.ts';
 import { BundleVariants } from '../testbed/bundle-variants.ts';

@@ -1,6 +1,6 @@
 /** Tests that backups continue after a failover, and pause after a start with empty data or under an old name. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Finding } from '../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../daemon/answers/finding.ts';
 import type { BackupList, BackupResult } from '../../plugins/backups/answers.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { eventually } from '../await.ts';

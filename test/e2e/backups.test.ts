@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { Finding } from '../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../daemon/answers/finding.ts';
 import type { BackupList, BackupResult, RepositoryRow } from '../../plugins/backups/answers.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { eventually } from '../await.ts';

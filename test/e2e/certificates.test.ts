@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
 import type { CertificateRow, SiteAddAnswer } from '../../plugins/sites/operations/site-answers.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';

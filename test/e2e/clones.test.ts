@@ -5,8 +5,8 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFailed } from 'vitest';
-import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { HostRow } from '../../daemon/answers/host.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

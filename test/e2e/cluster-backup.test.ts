@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { InitOutcome } from '../../daemon/operations/cluster/lifecycle.ts';
-import type { OperatorRow } from '../../daemon/operations/operators/operator-answers.ts';
+import type { OperatorRow } from '../../daemon/answers/operator.ts';
 import type { BackupAnswer, BackupStatus } from '../../plugins/cluster-backup/answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';

@@ -1,8 +1,8 @@
 /** Tests CLI commands against real daemons and container engines on two hosts. Only the first host has the image. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
-import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
+import type { InstanceRow } from '../../daemon/answers/service.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -6,7 +6,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { Difference } from '../../crdt/compose/differences.ts';
-import type { ProjectRow } from '../../daemon/operations/projects/project-answers.ts';
+import type { ProjectRow } from '../../daemon/answers/project.ts';
 import { eventually } from '../await.ts';
 import {
   filesOf,

@@ -1,6 +1,6 @@
 /** Tests bind mounts, the journal and a firewall reload with a Compose project on three hosts with systemd. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { makeImage, webImage } from '../testbed/image.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { OperatorRow } from '../../daemon/operations/operators/operator-answers.ts';
+import type { OperatorRow } from '../../daemon/answers/operator.ts';
 import type { SecretRow } from '../../plugins/secrets/operations/answers.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';

@@ -4,8 +4,8 @@
  */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
-import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
+import type { HostRow } from '../../daemon/answers/host.ts';
+import type { InstanceRow } from '../../daemon/answers/service.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster, type CliResult } from '../testbed/cluster.ts';

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
 import type { SecretChange, SecretRow } from '../../plugins/secrets/operations/answers.ts';
 import type { CertificateRow } from '../../plugins/sites/operations/site-answers.ts';
 import { eventually } from '../await.ts';

@@ -5,9 +5,9 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { HostProcess } from '../../bootstrap/local-cluster/local-host.ts';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { LeaseDetails } from '../../daemon/operations/leases/lease-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
+import type { LeaseDetails } from '../../daemon/answers/lease.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

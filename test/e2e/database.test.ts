@@ -4,8 +4,8 @@
  * server reported as committed are compared with the rows that actually exist.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
-import type { LeaseDetails, MoveAnswer } from '../../daemon/operations/leases/lease-answers.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
+import type { LeaseDetails, MoveAnswer } from '../../daemon/answers/lease.ts';
 import type {
   StorageCopyRow,
   StorageRow,

@@ -4,8 +4,8 @@
  * each host runs only one instance.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { DrainAnswer } from '../../daemon/operations/hosts/host-answers.ts';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { DrainAnswer } from '../../daemon/answers/host.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { Load } from '../testbed/load.ts';

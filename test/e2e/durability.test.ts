@@ -13,10 +13,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
-import type { EventRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { HistoryRow } from '../../daemon/operations/history/history-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
+import type { EventRow } from '../../daemon/answers/overview.ts';
+import type { HistoryRow } from '../../daemon/answers/history.ts';
 import { eventually, measureFor } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import type { CliResult } from '../testbed/cluster.ts';

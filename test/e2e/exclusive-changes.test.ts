@@ -3,8 +3,8 @@
  * Also tests a host on which the service fails to start.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { LeaseDetails } from '../../daemon/operations/leases/lease-answers.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
+import type { LeaseDetails } from '../../daemon/answers/lease.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -4,8 +4,8 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { LeaseStatus } from '../../daemon/lease/guard-api.ts';
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';

@@ -3,9 +3,9 @@
  * on standby on the others, survives the loss of its daemon, and is handed over on request.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
-import type { EventRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
+import type { EventRow } from '../../daemon/answers/overview.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { guardBackMsMax, TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -1,6 +1,6 @@
 /** Tests the recovery from an update whose migration job succeeds, but whose application then fails. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { DeploymentRow } from '../../daemon/projects/deployment-answers.ts';
+import type { DeploymentRow } from '../../daemon/answers/deployment.ts';
 import { TestCluster, type CliResult } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 

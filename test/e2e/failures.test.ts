@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
-import type { StatusAnswer, AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
+import type { StatusAnswer, AlertRow } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage, webImage } from '../testbed/image.ts';

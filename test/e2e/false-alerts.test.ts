@@ -4,8 +4,8 @@
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { AlertRow, EventRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { CandidateRow, LeaseDetails } from '../../daemon/operations/leases/lease-answers.ts';
+import type { AlertRow, EventRow } from '../../daemon/answers/overview.ts';
+import type { CandidateRow, LeaseDetails } from '../../daemon/answers/lease.ts';
 import { eventually } from '../await.ts';
 import { testSize } from '../run/test-size.ts';
 import { TestCluster } from '../testbed/cluster.ts';

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';
 import { ExclusiveRig } from '../testbed/exclusive-rig.ts';

@@ -4,10 +4,10 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
-import type { EventRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { ChangeAnswer } from '../../daemon/operations/services/rollout-answers.ts';
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
+import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
+import type { EventRow } from '../../daemon/answers/overview.ts';
+import type { ChangeAnswer } from '../../daemon/answers/rollout.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -4,9 +4,9 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 import type { FirewallAnswer } from '../../plugins/firewall/host/report-types.ts';
-import type { NameRow } from '../../daemon/operations/services/service-answers.ts';
+import type { NameRow } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';

@@ -2,7 +2,7 @@
 import { createHmac } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { GitAdded, GitRow, Webhook } from '../../plugins/git/answers.ts';
-import type { DeploymentRow } from '../../daemon/projects/deployment-answers.ts';
+import type { DeploymentRow } from '../../daemon/answers/deployment.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { importImage } from '../testbed/debian-image.ts';

@@ -1,8 +1,8 @@
 /** Grows a cluster from one host to two under load. Clients must not notice the change. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { EventRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { HistoryRow } from '../../daemon/operations/history/history-answers.ts';
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
+import type { EventRow } from '../../daemon/answers/overview.ts';
+import type { HistoryRow } from '../../daemon/answers/history.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';

@@ -3,8 +3,8 @@
  * members are unaffected.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
-import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
+import type { HostRow } from '../../daemon/answers/host.ts';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';

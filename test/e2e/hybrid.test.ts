@@ -1,6 +1,6 @@
 /** Tests what a role holds besides containers, and the options of a host, under systemd with ufw and firewalld. The tests run in order. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { webImage } from '../testbed/image.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';

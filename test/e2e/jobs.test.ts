@@ -5,9 +5,9 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { JobHistory, RunRow } from '../../daemon/operations/jobs/job-answers.ts';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
+import type { JobHistory, RunRow } from '../../daemon/answers/job.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -3,16 +3,16 @@
  * freezing and parking leases, as well as locks, voters and alerts.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
-import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
-import type { StatusAnswer, AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { EnvDetails } from '../../daemon/operations/environments/env-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
+import type { InstanceRow } from '../../daemon/answers/service.ts';
+import type { StatusAnswer, AlertRow } from '../../daemon/answers/overview.ts';
+import type { EnvDetails } from '../../daemon/answers/env.ts';
 import type {
   LeaseDetails,
   LeaseRow,
   MoveAnswer,
   YieldAnswer,
-} from '../../daemon/operations/leases/lease-answers.ts';
+} from '../../daemon/answers/lease.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

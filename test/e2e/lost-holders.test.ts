@@ -4,8 +4,8 @@
  * decide.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { LeaseDetails, MoveAnswer } from '../../daemon/operations/leases/lease-answers.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
+import type { LeaseDetails, MoveAnswer } from '../../daemon/answers/lease.ts';
 import { eventually } from '../await.ts';
 import { monotonicMs } from '../testbed/exclusive-proof.ts';
 import { ExclusiveRig, lease } from '../testbed/exclusive-rig.ts';

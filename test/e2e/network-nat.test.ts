@@ -1,6 +1,6 @@
 /** One public host and two behind separate NAT routers, which have the same private address. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';

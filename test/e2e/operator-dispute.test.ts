@@ -3,9 +3,9 @@
  * whose changes are valid.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { OperatorRow } from '../../daemon/operations/operators/operator-answers.ts';
-import type { RoleRow } from '../../daemon/operations/hosts/host-answers.ts';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { OperatorRow } from '../../daemon/answers/operator.ts';
+import type { RoleRow } from '../../daemon/answers/host.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { Testbed } from '../testbed/testbed.ts';

@@ -5,7 +5,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { stringify } from 'yaml';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import type { SiteRow } from '../../plugins/sites/operations/site-answers.ts';
 import { eventually } from '../await.ts';
 import { browserOn, openPage } from '../testbed/browser.ts';

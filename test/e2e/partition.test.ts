@@ -3,8 +3,8 @@
  * value resolves them.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ConflictRow, HistoryRow } from '../../daemon/operations/history/history-answers.ts';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { ConflictRow, HistoryRow } from '../../daemon/answers/history.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';

@@ -3,7 +3,7 @@
  * exits. The process ignores SIGTERM and is killed each time, while the test polls `status` throughout.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -4,7 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { AlertRow, EventRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { AlertRow, EventRow } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { filesWithValue } from '../testbed/find-value.ts';

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { InviteAnswer } from '../../daemon/operations/cluster/invite-answers.ts';
-import type { ImageRow } from '../../daemon/operations/images/image-answers.ts';
+import type { InviteAnswer } from '../../daemon/answers/invite.ts';
+import type { ImageRow } from '../../daemon/answers/image.ts';
 import { eventually } from '../await.ts';
 import { dockerLogin, domain, publishApi } from '../testbed/api-site.ts';
 import { registryPrograms } from '../testbed/cached-files.ts';

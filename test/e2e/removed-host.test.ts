@@ -3,9 +3,9 @@
  * even take over the other host's services, because that host seems unreachable while the gateway still responds.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
-import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
+import type { HostRow } from '../../daemon/answers/host.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -3,7 +3,7 @@
  * start slowly, and migrations that fail at first.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { ChangeAnswer } from '../../daemon/operations/services/rollout-answers.ts';
+import type { ChangeAnswer } from '../../daemon/answers/rollout.ts';
 import { eventually } from '../await.ts';
 import { TestCluster, type CliResult } from '../testbed/cluster.ts';
 import { makeImage, webImage } from '../testbed/image.ts';

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { Client, Params } from '../../daemon/cli/client.ts';
 import { allOperations, type OperationsDeps } from '../../daemon/operations/all-operations.ts';
-import type { InviteAnswer } from '../../daemon/operations/cluster/invite-answers.ts';
+import type { InviteAnswer } from '../../daemon/answers/invite.ts';
 import { totpCode } from '../../daemon/trust/second-factor.ts';
 import { eventually } from '../await.ts';
 import { ExternalMachine } from '../testbed/external-machine.ts';

@@ -3,8 +3,8 @@
  * recurring jobs. No container engines are needed.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { EventRow } from '../../daemon/operations/overview/overview-answers.ts';
-import type { EnvDetails } from '../../daemon/operations/environments/env-answers.ts';
+import type { EventRow } from '../../daemon/answers/overview.ts';
+import type { EnvDetails } from '../../daemon/answers/env.ts';
 import { eventually, measureFor } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { Testbed } from '../testbed/testbed.ts';

@@ -4,8 +4,8 @@
  */
 import { cpSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { Protection } from '../../daemon/health/protection/verdict.ts';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { Protection } from '../../daemon/answers/protection.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { SoakHost } from '../soak/host.ts';
 import { cached } from '../testbed/cached-files.ts';

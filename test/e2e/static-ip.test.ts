@@ -1,7 +1,7 @@
 /** Tests `trellis host static-ip` on two Debian hosts with systemd-networkd. Only the address of h2 changes. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { gatewayAddress } from '../../bootstrap/local-cluster/lan-switch.ts';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
 import { eventually } from '../await.ts';
 import { networkPackages } from '../testbed/network-cluster.ts';
 import { SystemdCluster } from '../testbed/systemd-cluster.ts';

@@ -4,9 +4,9 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
-import type { OperatorRow } from '../../daemon/operations/operators/operator-answers.ts';
-import type { RevertAnswer } from '../../daemon/operations/history/history-answers.ts';
-import type { AlertRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { OperatorRow } from '../../daemon/answers/operator.ts';
+import type { RevertAnswer } from '../../daemon/answers/history.ts';
+import type { AlertRow } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import type { StolenKeys } from '../testbed/thief.ts';

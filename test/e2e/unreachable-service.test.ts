@@ -1,6 +1,6 @@
 /** Tests containers that Docker lists as running, but that listen on the wrong address or are held up by the kernel. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { InstanceRow, ServiceRow } from '../../daemon/operations/services/service-answers.ts';
+import type { InstanceRow, ServiceRow } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { TestCluster, type CliResult } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { layOut } from '../../bootstrap/build.ts';
-import type { LeaseDetails } from '../../daemon/operations/leases/lease-answers.ts';
+import type { LeaseDetails } from '../../daemon/answers/lease.ts';
 import { eventually } from '../await.ts';
 import { BundledCluster } from '../testbed/bundled-cluster.ts';
 import { ExclusiveRig, lease } from '../testbed/exclusive-rig.ts';

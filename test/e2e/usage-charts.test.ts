@@ -1,7 +1,7 @@
 /** Tests the usage charts against a real cluster, across a failover. */
 import { expect, onTestFinished, test } from 'vitest';
-import type { ServiceLoadAnswer } from '../../daemon/operations/hosts/load-answers.ts';
-import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
+import type { ServiceLoadAnswer } from '../../daemon/answers/load.ts';
+import type { InstanceRow } from '../../daemon/answers/service.ts';
 import { browserOn, openPage } from '../testbed/browser.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

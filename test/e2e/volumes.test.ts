@@ -3,8 +3,8 @@
  * for its host and reports why, while one that has not fails over. Also tests following logs across restarts and moves.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { PlanAnswer } from '../../daemon/operations/edit-answers.ts';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { PlanAnswer } from '../../daemon/answers/edit.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';

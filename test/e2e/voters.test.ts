@@ -3,8 +3,8 @@
  * hosts while a lease is in use, and replacing all voters one at a time.
  */
 import { afterEach, describe, expect, it } from 'vitest';
-import type { DoctorAnswer } from '../../daemon/health/doctor/doctor-answers.ts';
-import type { EnvDetails } from '../../daemon/operations/environments/env-answers.ts';
+import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
+import type { EnvDetails } from '../../daemon/answers/env.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 

@@ -1,5 +1,5 @@
 /** Finds the commands that findings and errors suggest, and holds the Advice check. */
-import type { Finding } from '../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../daemon/answers/finding.ts';
 import type { Client } from './client.ts';
 import type { CommandResult } from './cluster.ts';
 import { act, isolate } from './faults.ts';

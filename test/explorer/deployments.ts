@@ -1,6 +1,6 @@
 /** Cuts the power of the host that deploys, and holds the Deployment check: after the recovery, every deployment ends. */
-import type { HistoryRow } from '../../daemon/operations/history/history-answers.ts';
-import type { DeploymentRow } from '../../daemon/projects/deployment-answers.ts';
+import type { HistoryRow } from '../../daemon/answers/history.ts';
+import type { DeploymentRow } from '../../daemon/answers/deployment.ts';
 import { powerOff } from './faults.ts';
 import type { Run } from './run.ts';
 import { Violation } from './state.ts';

@@ -2,7 +2,7 @@
  * The Protection check: if any host still calls a project protected a minute after the last step, its primary loses
  * power, and all of its services must then run again without a command.
  */
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import type { Client } from './client.ts';
 import { powerOff } from './faults.ts';
 import { outputOf } from './operator.ts';

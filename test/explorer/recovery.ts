@@ -3,8 +3,8 @@
  * followed, every service runs and every host with its role has a copy. The Writes check makes sure that it runs with its
  * data.
  */
-import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
-import type { LeaseRow } from '../../daemon/operations/leases/lease-answers.ts';
+import type { HostRow } from '../../daemon/answers/host.ts';
+import type { LeaseRow } from '../../daemon/answers/lease.ts';
 import type { PoolList } from '../../plugins/block/answers.ts';
 import { checkEmptyAdvice, suggestedCommands } from './advice.ts';
 import type { Client } from './client.ts';

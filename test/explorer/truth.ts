@@ -2,8 +2,8 @@
  * The Truth check: every host reports a database that the client could not use for a minute, no connected host reports
  * one that it could use, and the displayed lag of a replica is not below the true one.
  */
-import type { Finding } from '../../daemon/health/findings/finding.ts';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { Finding } from '../../daemon/answers/finding.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { checkAdvice } from './advice.ts';
 import type { Client } from './client.ts';

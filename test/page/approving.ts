@@ -1,5 +1,5 @@
 /** A simulated cluster that requires approval, with the operators anna, ben and carl. */
-import type { PlanAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { PlanAnswer } from '../../daemon/answers/edit.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import { hostile } from './small.ts';
 import { PageWorld, type Actor } from './world.ts';

@@ -1,13 +1,13 @@
 /** Tests how the web UI shows rollouts, drains and jobs in progress, and the actions that it offers for them. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import type { ServiceRow } from '../../daemon/operations/services/service-answers.ts';
+import type { ServiceRow } from '../../daemon/answers/service.ts';
 import { runNumber } from '../../daemon/exclusive/jobs/runs.ts';
 import { eventually } from '../await.ts';
 import { launch, pageOf, rowOf } from './browser.ts';
 import { changingWorld, farWindow, publishRuns } from './changing.ts';
 import type { PageWorld } from './world.ts';
-import type { HistoryRow } from '../../daemon/operations/history/history-answers.ts';
+import type { HistoryRow } from '../../daemon/answers/history.ts';
 
 let world: PageWorld;
 let base: string;

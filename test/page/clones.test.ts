@@ -2,7 +2,7 @@
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { heldKey } from '../../crdt/held-hosts.ts';
-import type { InviteRow } from '../../daemon/operations/cluster/invite-answers.ts';
+import type { InviteRow } from '../../daemon/answers/invite.ts';
 import { clonesTopic } from '../../plugins/clones/sightings.ts';
 import { launch, pageOf } from './browser.ts';
 import { PageWorld } from './world.ts';

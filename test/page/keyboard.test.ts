@@ -1,9 +1,9 @@
 /** Tests that the common tasks in the web UI can be completed with the keyboard alone. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
-import type { ServiceRow } from '../../daemon/operations/services/service-answers.ts';
-import type { LeaseRow } from '../../daemon/operations/leases/lease-answers.ts';
+import type { HostRow } from '../../daemon/answers/host.ts';
+import type { ServiceRow } from '../../daemon/answers/service.ts';
+import type { LeaseRow } from '../../daemon/answers/lease.ts';
 import { progressTopic } from '../../daemon/trust/join-progress.ts';
 import { eventually } from '../await.ts';
 import { launch, pageOf } from './browser.ts';

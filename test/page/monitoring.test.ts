@@ -1,7 +1,7 @@
 /** Tests the channels, the usage charts and the overview's summary in the web UI. */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Finding } from '../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../daemon/answers/finding.ts';
 import { isOpen } from '../../daemon/health/findings/kinds.ts';
 import { senderKey } from '../../plugins/notifications/sender.ts';
 import { launch, pageOf } from './browser.ts';

@@ -1,7 +1,7 @@
 /** Tests that form input, filters and collapsed sections survive live updates and an expired session. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { DisplayAnswer } from '../../daemon/operations/cluster/cluster-answers.ts';
+import type { DisplayAnswer } from '../../daemon/answers/cluster.ts';
 import { editorText, launch, pageOf } from './browser.ts';
 import { passphrase } from './create-cluster.ts';
 import { smallWorld } from './small.ts';

@@ -20,10 +20,7 @@ import { systemClock } from '../../daemon/base/clock.ts';
 import { systemCrypto } from '../../daemon/base/crypto.ts';
 import { silentLog } from '../../daemon/base/logger.ts';
 import type { EditSession } from '../../daemon/node-api.ts';
-import type {
-  LoginAnswer,
-  LoginLinkAnswer,
-} from '../../daemon/operations/operators/operator-answers.ts';
+import type { LoginAnswer, LoginLinkAnswer } from '../../daemon/answers/operator.ts';
 import { yieldToEventLoop } from '../../daemon/operations/yielding.ts';
 import { describeLogin } from '../../daemon/operations/operators/operator.ts';
 import type { Clock } from '../../daemon/base/ports.ts';

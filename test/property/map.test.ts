@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import type { HostState } from '../../daemon/operations/hosts/host-answers.ts';
-import type { WorkState } from '../../daemon/operations/services/service-answers.ts';
-import type { MapAnswer, MapBounds } from '../../daemon/map/response.ts';
+import type { HostState } from '../../daemon/answers/host.ts';
+import type { WorkState } from '../../daemon/answers/service.ts';
+import type { MapAnswer, MapBounds } from '../../daemon/answers/map.ts';
 import { widthOnScreen } from '../../daemon/map/helvetica.ts';
 import type { MapInput, KnownHost, KnownService, KnownStorage } from '../../daemon/map/input.ts';
 import { formats, renderPdf } from '../../daemon/map/pdf.ts';

@@ -5,7 +5,7 @@ import { hash32 } from '../../crdt/hash32.ts';
 import { defaultConfig } from '../../daemon/base/config.ts';
 import { findingsIn } from '../../daemon/health/findings/findings.ts';
 import { situationOf } from '../../daemon/health/situation.ts';
-import type { Finding } from '../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../daemon/answers/finding.ts';
 import { silentLog } from '../../daemon/base/logger.ts';
 import type { ChannelRow } from '../../plugins/notifications/answers.ts';
 import type { Failure, Message } from '../../plugins/notifications/delivery/message.ts';

@@ -1,5 +1,5 @@
 /** Three hosts with pools on btrfs, of which the first gets a copy of everything, and emulated diskless PCs that use volumes with the kernel's iSCSI and md. */
-import type { ServiceDetails } from '../../daemon/operations/services/service-answers.ts';
+import type { ServiceDetails } from '../../daemon/answers/service.ts';
 import type { IscsiVolumeRow, PoolList } from '../../plugins/block/answers.ts';
 import { eventually } from '../await.ts';
 import { databaseImage, dataDir, type InsertLoop, insertLoop } from './database.ts';

@@ -7,9 +7,9 @@ import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local
 import type { FromGuard, GuardStatus, ToGuard } from '../../daemon/lease/guard-api.ts';
 import { makeClient } from '../../daemon/cli/client.ts';
 import type { Params } from '../../daemon/cli/client.ts';
-import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
-import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
+import type { HostRow } from '../../daemon/answers/host.ts';
+import type { InstanceRow } from '../../daemon/answers/service.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import { eventually } from '../await.ts';
 import { externalParentsOf, signalAll } from './process-tree.ts';
 import { Testbed } from './testbed.ts';

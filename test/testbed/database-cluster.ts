@@ -3,8 +3,8 @@
  * scenario starts and ends with the primary on h1 and an in-sync standby on h2.
  */
 import { expect } from 'vitest';
-import type { StatusAnswer } from '../../daemon/operations/overview/overview-answers.ts';
-import type { ServiceRow } from '../../daemon/operations/services/service-answers.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
+import type { ServiceRow } from '../../daemon/answers/service.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { eventually } from '../await.ts';
 import type { CliResult, TestCluster } from './cluster.ts';

@@ -10,7 +10,7 @@ import path from 'node:path';
 import Docker from 'dockerode';
 import { expect } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { InstanceRow } from '../../daemon/operations/services/service-answers.ts';
+import type { InstanceRow } from '../../daemon/answers/service.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { eventually } from '../await.ts';
 import { differences, type ComposeService } from './compose-comparison.ts';

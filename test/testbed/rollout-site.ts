@@ -1,11 +1,8 @@
 /** A service with ten instances on three hosts, for testing rollouts while every host sends requests to it. */
 import Docker from 'dockerode';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { EnvDetails } from '../../daemon/operations/environments/env-answers.ts';
-import type {
-  InstanceRow,
-  ServiceDetails,
-} from '../../daemon/operations/services/service-answers.ts';
+import type { EnvDetails } from '../../daemon/answers/env.ts';
+import type { InstanceRow, ServiceDetails } from '../../daemon/answers/service.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from './cluster.ts';
 import { siteImage, type ServerBehavior } from './site-image.ts';

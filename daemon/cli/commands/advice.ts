@@ -2,7 +2,7 @@
 import { dryRunFlag, expectedPlanFlag, reads, mutation } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import { planAdvice, planRoom } from '../views/desired.ts';
-import type { AdviceAnswer, PlanAnswer } from '../../operations/edit-answers.ts';
+import type { AdviceAnswer, PlanAnswer } from '../../answers/edit.ts';
 
 export const adviceCommands = section('desired state', {
   'plan advise': command({

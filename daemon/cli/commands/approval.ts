@@ -1,5 +1,5 @@
 /** Commands for the approval of plans by a second operator. */
-import type { EditAnswer, PlanAnswer } from '../../operations/edit-answers.ts';
+import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import { command, section, typed } from '../command.ts';
 import {
   changes,

@@ -20,22 +20,10 @@ import {
   loggedOut,
 } from '../views/cluster.ts';
 import { loginLink } from '../views/operators.ts';
-import type {
-  LeaveAnswer,
-  OwnLogoutAnswer,
-  WhoAnswer,
-} from '../../operations/cluster/cluster-answers.ts';
-import type {
-  InviteAnswer,
-  InviteRow,
-  InviteWatchAnswer,
-} from '../../operations/cluster/invite-answers.ts';
+import type { LeaveAnswer, OwnLogoutAnswer, WhoAnswer } from '../../answers/cluster.ts';
+import type { InviteAnswer, InviteRow, InviteWatchAnswer } from '../../answers/invite.ts';
 import type { InitOutcome, JoinOutcome } from '../../operations/cluster/lifecycle.ts';
-import type {
-  LoginAnswer,
-  LoginLinkAnswer,
-  LogoutAnswer,
-} from '../../operations/operators/operator-answers.ts';
+import type { LoginAnswer, LoginLinkAnswer, LogoutAnswer } from '../../answers/operator.ts';
 
 const joinTimeLimitMs = 300_000;
 const restoreTimeLimitMs = 3_600_000;

@@ -1,12 +1,12 @@
 /** Commands for the logs and processes of containers, and for images and volumes. */
-import type { ImagesFound } from '../../operations/desired/apply-answers.ts';
-import type { EditAnswer } from '../../operations/edit-answers.ts';
+import type { ImagesFound } from '../../answers/apply.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
 import type {
   ImageRow,
   ImagesRemovedAnswer,
   VolumeRow,
   VolumesRemovedAnswer,
-} from '../../operations/images/image-answers.ts';
+} from '../../answers/image.ts';
 import type {
   ClientLine,
   Collected,
@@ -17,7 +17,7 @@ import type {
   OutputGap,
   OutputOf,
   OutputText,
-} from '../../operations/wire.ts';
+} from '../../answers/wire.ts';
 import { command, section, typed } from '../command.ts';
 import {
   booleanFlag,

@@ -4,7 +4,7 @@ import type {
   DeploymentOutput,
   DeploymentRow,
   LogPart,
-} from '../../projects/deployment-answers.ts';
+} from '../../answers/deployment.ts';
 import { command, section, typed } from '../command.ts';
 import { booleanFlag, changes, integerFlag, projectArg, reads, stringFlag } from '../flags.ts';
 import { deploymentList } from '../views/deployments.ts';

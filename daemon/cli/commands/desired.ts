@@ -31,18 +31,10 @@ import {
 } from '../views/desired.ts';
 import { historyList, undone } from '../views/history.ts';
 import type { ProjectSalt } from '../../compose/salt.ts';
-import type {
-  ApplyAnswer,
-  DiffAnswer,
-  ExportedText,
-} from '../../operations/desired/desired-answers.ts';
-import type { EditAnswer, PlanAnswer } from '../../operations/edit-answers.ts';
-import type {
-  ConflictRow,
-  HistoryRow,
-  UndoAnswer,
-} from '../../operations/history/history-answers.ts';
-import type { ClientLine } from '../../operations/wire.ts';
+import type { ApplyAnswer, DiffAnswer, ExportedText } from '../../answers/desired.ts';
+import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
+import type { ConflictRow, HistoryRow, UndoAnswer } from '../../answers/history.ts';
+import type { ClientLine } from '../../answers/wire.ts';
 
 const fileFlag = stringFlag(
   'file',

@@ -1,5 +1,5 @@
 /** The commands that create, order and remove environments. */
-import type { ChainAnswer, EnvCreated } from '../../operations/environments/env-answers.ts';
+import type { ChainAnswer, EnvCreated } from '../../answers/env.ts';
 import { command, section, typed } from '../command.ts';
 import { booleanFlag, dryRunFlag, mutation } from '../flags.ts';
 

@@ -32,8 +32,8 @@ import {
   roleTable,
 } from '../views/hosts.ts';
 import { hostLoad } from '../views/load.ts';
-import type { ReconnectAnswer } from '../../operations/cluster/cluster-answers.ts';
-import type { EditAnswer } from '../../operations/edit-answers.ts';
+import type { ReconnectAnswer } from '../../answers/cluster.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
 import type {
   DrainAnswer,
   HostDetails,
@@ -44,8 +44,8 @@ import type {
   RescanAnswer,
   RoleRow,
   WaitedAnswer,
-} from '../../operations/hosts/host-answers.ts';
-import type { HostLoadAnswer } from '../../operations/hosts/load-answers.ts';
+} from '../../answers/host.ts';
+import type { HostLoadAnswer } from '../../answers/load.ts';
 
 /** Long enough for a connection attempt to a host's old addresses to time out first. */
 export const reconnectMsMax = 45_000;

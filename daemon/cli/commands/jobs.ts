@@ -1,5 +1,5 @@
 /** Commands for managing jobs, which are services that run once or on a schedule. */
-import type { JobHistory, JobRow, RunRow } from '../../operations/jobs/job-answers.ts';
+import type { JobHistory, JobRow, RunRow } from '../../answers/job.ts';
 import { command, section, typed } from '../command.ts';
 import { reads, timeoutFlag, waitTimeLimitMs, changes, followFlag } from '../flags.ts';
 import { jobHistory, jobLs } from '../views/jobs.ts';

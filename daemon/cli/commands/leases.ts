@@ -1,12 +1,8 @@
 /** Commands for managing leases and the hosts that vote to grant them. */
 import { stopGraceMsMax } from '../../../crdt/durations.ts';
 import { leaseLimits } from '../../lease/model.ts';
-import type { EditAnswer } from '../../operations/edit-answers.ts';
-import type {
-  EnvDetails,
-  EnvRow,
-  ForceVotersAnswer,
-} from '../../operations/environments/env-answers.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
+import type { EnvDetails, EnvRow, ForceVotersAnswer } from '../../answers/env.ts';
 import type {
   LeaseDetails,
   LeaseRow,
@@ -14,7 +10,7 @@ import type {
   ParkAnswer,
   YieldAnswer,
   LockTicket,
-} from '../../operations/leases/lease-answers.ts';
+} from '../../answers/lease.ts';
 import { command, section, typed } from '../command.ts';
 import {
   booleanFlag,

@@ -1,15 +1,11 @@
 /** Commands for monitoring the cluster, and helper commands such as `dev`, `completion` and `help`. */
-import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../answers/doctor.ts';
 import { isOpen } from '../../health/findings/kinds.ts';
-import type { LiveMessage } from '../../live/topics.ts';
-import type { Finding } from '../../health/findings/finding.ts';
-import type { MapAnswer, MapFile } from '../../map/response.ts';
+import type { LiveMessage } from '../../answers/live.ts';
+import type { Finding } from '../../answers/finding.ts';
+import type { MapAnswer, MapFile } from '../../answers/map.ts';
 import type { SeenHead } from '../../member/audit/audit-line.ts';
-import type {
-  AuditRow,
-  InfoAnswer,
-  StrangerRow,
-} from '../../operations/cluster/cluster-answers.ts';
+import type { AuditRow, InfoAnswer, StrangerRow } from '../../answers/cluster.ts';
 import type {
   AlertAckAnswer,
   AlertRow,
@@ -17,7 +13,7 @@ import type {
   MomentAnswer,
   MomentRow,
   StatusAnswer,
-} from '../../operations/overview/overview-answers.ts';
+} from '../../answers/overview.ts';
 import { command, section, typed } from '../command.ts';
 import {
   booleanFlag,

@@ -35,9 +35,9 @@ import type {
   OperatorRightsAnswer,
   PassphraseAnswer,
   RecoverAnswer,
-} from '../../operations/cluster/cluster-answers.ts';
-import type { RevertAnswer } from '../../operations/history/history-answers.ts';
-import type { LoginsAnswer, OperatorRow } from '../../operations/operators/operator-answers.ts';
+} from '../../answers/cluster.ts';
+import type { RevertAnswer } from '../../answers/history.ts';
+import type { LoginsAnswer, OperatorRow } from '../../answers/operator.ts';
 
 const name = { name: 'NAME', param: 'name', complete: 'operator', isName: true } as const;
 

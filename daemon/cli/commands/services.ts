@@ -1,18 +1,10 @@
 /** Commands for managing services and projects. */
-import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
-import type { EditAnswer } from '../../operations/edit-answers.ts';
-import type { ServiceLoadAnswer } from '../../operations/hosts/load-answers.ts';
-import type {
-  ProjectGround,
-  ProjectRow,
-  ProjectDetails,
-} from '../../operations/projects/project-answers.ts';
-import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import type {
-  InstanceRow,
-  ServiceDetails,
-  ServiceRow,
-} from '../../operations/services/service-answers.ts';
+import type { ApplyAnswer } from '../../answers/desired.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
+import type { ServiceLoadAnswer } from '../../answers/load.ts';
+import type { ProjectGround, ProjectRow, ProjectDetails } from '../../answers/project.ts';
+import type { ChangeAnswer } from '../../answers/rollout.ts';
+import type { InstanceRow, ServiceDetails, ServiceRow } from '../../answers/service.ts';
 import { command, section, typed } from '../command.ts';
 import {
   booleanFlag,
@@ -49,7 +41,7 @@ import {
 } from '../views/services.ts';
 import { applyReport } from '../views/desired.ts';
 import { rollbackDryRun, versionList } from '../views/versions.ts';
-import type { ProjectRollback, ProjectVersion } from '../../operations/history/history-answers.ts';
+import type { ProjectRollback, ProjectVersion } from '../../answers/history.ts';
 import { serviceLoad } from '../views/load.ts';
 
 export const anyServiceArg = {

@@ -1,9 +1,5 @@
 /** Commands for the second factor of logins over HTTPS. */
-import type {
-  TotpEnabled,
-  TotpSetup,
-  TotpStatus,
-} from '../../operations/operators/operator-answers.ts';
+import type { TotpEnabled, TotpSetup, TotpStatus } from '../../answers/operator.ts';
 import { command, section, typed } from '../command.ts';
 import { mutation, reads, stringFlag } from '../flags.ts';
 import { totpStatus } from '../views/operators.ts';

@@ -9,7 +9,7 @@ import { isRemoteContext } from '../../../crdt/compose/build.ts';
 import type { ImageBuild } from '../../../crdt/compose/image-build.ts';
 import type { Run } from '../spec.ts';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
-import type { ApplyNotes, ImageToBuild } from '../../operations/desired/apply-answers.ts';
+import type { ApplyNotes, ImageToBuild } from '../../answers/apply.ts';
 import { isCommit, type ProjectImages } from '../../compose/file-input.ts';
 import { packContext } from './build-context.ts';
 import {

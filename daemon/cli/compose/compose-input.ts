@@ -14,7 +14,7 @@ import { readProject } from '../../compose/read-project.ts';
 import type { ComposeFile } from '../../compose/project-texts.ts';
 import type { ComposeProject } from '../../../crdt/compose/read.ts';
 import { imageWithoutTag } from '../../../crdt/containers/image-name.ts';
-import type { ProjectGround } from '../../operations/projects/project-answers.ts';
+import type { ProjectGround } from '../../answers/project.ts';
 import { withoutUndefined } from '../../../crdt/compose/reading.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import { Confinement } from './confinement.ts';

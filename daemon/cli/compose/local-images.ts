@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { progressHooks } from '../show.ts';
 import type { Run } from '../spec.ts';
-import type { ImagesFound } from '../../operations/desired/apply-answers.ts';
+import type { ImagesFound } from '../../answers/apply.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';
 
 const lookupMsMax = 30_000;

@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { request } from 'node:https';
 import { checkServerIdentity } from 'node:tls';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
-import type { InfoAnswer } from '../../operations/cluster/cluster-answers.ts';
+import type { InfoAnswer } from '../../answers/cluster.ts';
 import { clientOver, type Transport, type TypedClient } from '../client.ts';
 import type { Terminal } from '../terminal.ts';
 import type { Context, ContextHost } from './saved.ts';

@@ -2,7 +2,7 @@
  * Implements `trellis apply`. Asks for confirmation before pruning objects, renting machines or changing a project that was applied from
  * another location.
  */
-import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../answers/desired.ts';
 import { askForConfirmation } from '../confirm.ts';
 import { desiredInput } from '../desired-input.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';

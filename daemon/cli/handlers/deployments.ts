@@ -1,8 +1,8 @@
 /** Implements `trellis project deployments` with its `--log` and `--confirm`. */
 import { definedFields } from '../../base/defined.ts';
 import { ClusterError } from '../../base/errors.ts';
-import { warningMark } from '../../operations/wire.ts';
-import type { DeploymentOutput } from '../../projects/deployment-answers.ts';
+import { warningMark } from '../../answers/wire.ts';
+import type { DeploymentOutput } from '../../answers/deployment.ts';
 import { askForConfirmation } from '../confirm.ts';
 import { when } from '../layout.ts';
 import { plainText } from '../plain-text.ts';

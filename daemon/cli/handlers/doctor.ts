@@ -10,7 +10,7 @@ import { dirname } from 'node:path';
 import { installCommand } from '../../system/packages.ts';
 import { tryProgram } from '../../system/try-program.ts';
 import { asClusterError, messageParts } from '../../base/errors.ts';
-import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../answers/doctor.ts';
 import { programsCheck } from '../../health/doctor/doctor-programs.ts';
 import { resolvePaths } from '../../base/paths.ts';
 import { callOperation, show } from '../show.ts';

@@ -2,7 +2,7 @@
  * Implements `trellis events`. With `--json` it prints one array, or one event per line when following. `--around`
  * shows everything that happened near a given time.
  */
-import type { EventRow } from '../../operations/overview/overview-answers.ts';
+import type { EventRow } from '../../answers/overview.ts';
 import { plainData } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';

@@ -5,7 +5,7 @@
  * With a TTY, the local terminal is put into raw mode so that every key reaches the command, and is always restored
  * afterwards.
  */
-import type { OutputChunk, ExecAnswer } from '../../operations/wire.ts';
+import type { OutputChunk, ExecAnswer } from '../../answers/wire.ts';
 import { ClusterError } from '../../base/errors.ts';
 import type { DuplexCall } from '../client.ts';
 import type { Run } from '../spec.ts';

@@ -1,7 +1,7 @@
 /** Implements `trellis job run`. With `--follow`, it streams the job's output and exits with the job's exit code. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { RunRow } from '../../operations/jobs/job-answers.ts';
-import type { OutputText } from '../../operations/wire.ts';
+import type { RunRow } from '../../answers/job.ts';
+import type { OutputText } from '../../answers/wire.ts';
 import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { resultText } from '../views/jobs.ts';

@@ -2,7 +2,7 @@
  * Implements `trellis live`, which prints one line for each change until interrupted. With `--json`, it prints the raw
  * messages.
  */
-import type { LiveMessage, LiveRows, Topic } from '../../live/topics.ts';
+import type { LiveMessage, LiveRows, Topic } from '../../answers/live.ts';
 import { plainData } from '../plain-text.ts';
 import { progressHooks } from '../show.ts';
 import type { Run } from '../spec.ts';

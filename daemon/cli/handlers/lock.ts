@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, errorTable, type ErrorCode } from '../../base/errors.ts';
 import type { FromGuard, GuardReply } from '../../lease/guard-api.ts';
-import type { LockTicket } from '../../operations/leases/lease-answers.ts';
+import type { LockTicket } from '../../answers/lease.ts';
 import { version } from '../../base/version.ts';
 import { GuardConnection } from '../guard-connection.ts';
 import type { Run } from '../spec.ts';

@@ -3,7 +3,7 @@
  * are several instances.
  */
 import { TextDecoder } from 'node:util';
-import type { OutputChunk, OutputEnd } from '../../operations/wire.ts';
+import type { OutputChunk, OutputEnd } from '../../answers/wire.ts';
 import { when } from '../layout.ts';
 import { plainText } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';

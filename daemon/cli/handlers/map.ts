@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
-import type { MapFile } from '../../map/response.ts';
+import type { MapFile } from '../../answers/map.ts';
 import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { count } from '../../../crdt/listed.ts';

@@ -1,5 +1,5 @@
 /** Implements `trellis totp enable`, which shows a secret and confirms it with a first code. */
-import type { TotpEnabled } from '../../operations/operators/operator-answers.ts';
+import type { TotpEnabled } from '../../answers/operator.ts';
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';

@@ -1,10 +1,6 @@
 /** Formats the output of `init`, `invite`, `join`, `leave`, `login` and related commands. */
-import type { LogoutAnswer, LoginAnswer } from '../../operations/operators/operator-answers.ts';
-import type {
-  InviteRow,
-  InviteWatchAnswer,
-  InviteAnswer,
-} from '../../operations/cluster/invite-answers.ts';
+import type { LogoutAnswer, LoginAnswer } from '../../answers/operator.ts';
+import type { InviteRow, InviteWatchAnswer, InviteAnswer } from '../../answers/invite.ts';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
 import type {
   JoinOutcome,
@@ -15,7 +11,7 @@ import { pairs, when, listView } from '../layout.ts';
 import type { ViewContext } from '../terminal.ts';
 import { count } from '../../../crdt/listed.ts';
 import { passphraseLines } from './operators.ts';
-import type { LeaveAnswer, WhoAnswer } from '../../operations/cluster/cluster-answers.ts';
+import type { LeaveAnswer, WhoAnswer } from '../../answers/cluster.ts';
 
 export function clusterCreated(data: InitOutcome, { style }: ViewContext): string {
   const lines = [`Created cluster ${style.bold(data.name)} with this host as ${data.hostName}.`];

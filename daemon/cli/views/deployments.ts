@@ -1,5 +1,5 @@
 /** Formats the deployments of a project. */
-import type { DeploymentRow } from '../../projects/deployment-answers.ts';
+import type { DeploymentRow } from '../../answers/deployment.ts';
 import { listView, when } from '../layout.ts';
 import type { ViewContext } from '../terminal.ts';
 

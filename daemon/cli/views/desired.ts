@@ -1,17 +1,13 @@
 /** Formats the output of `apply`, `diff`, `plan` and `conflicts`. */
-import type {
-  ApplyAnswer,
-  DiffAnswer,
-  FieldChange,
-} from '../../operations/desired/desired-answers.ts';
-import type { ConflictRow } from '../../operations/history/history-answers.ts';
-import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../operations/edit-answers.ts';
+import type { ApplyAnswer, DiffAnswer, FieldChange } from '../../answers/desired.ts';
+import type { ConflictRow } from '../../answers/history.ts';
+import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../answers/edit.ts';
 import { inFileSyntax, formatUndoChange } from '../../operations/history/format-change.ts';
 import { value, when, recordTable } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { foreignLines, noteLines, planLines, privilegeLines, summaryLines } from './parts.ts';
 import { newsIn, outcomeLines, projectPlan, serviceLines, verdictLines } from './project-apply.ts';
-import type { ProjectOutline } from '../../operations/desired/apply-answers.ts';
+import type { ProjectOutline } from '../../answers/apply.ts';
 import { replicationLines } from '../../operations/desired/format-notes.ts';
 import { composeFieldPath } from '../../compose/field-names.ts';
 import {

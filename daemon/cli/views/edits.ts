@@ -1,5 +1,5 @@
 /** Formats the response of commands that change the configuration. */
-import type { EditAnswer } from '../../operations/edit-answers.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
 import type { ViewContext } from '../terminal.ts';
 import { editedText } from './parts.ts';
 

@@ -1,9 +1,5 @@
 /** Formats the output of `history` and `history undo`. */
-import type {
-  HistoryRow,
-  UndoAnswer,
-  ValueChange,
-} from '../../operations/history/history-answers.ts';
+import type { HistoryRow, UndoAnswer, ValueChange } from '../../answers/history.ts';
 import {
   formatAction,
   fieldName,

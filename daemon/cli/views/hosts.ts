@@ -7,7 +7,7 @@ import type {
   HostRow,
   LeftWork,
   RoleRow,
-} from '../../operations/hosts/host-answers.ts';
+} from '../../answers/host.ts';
 import { ago, pairs, size, state, listView } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { editedText, instanceTable } from './parts.ts';

@@ -1,6 +1,6 @@
 /** Formats the output of the `job` commands. */
-import type { JobHistory, JobRow, RunRow } from '../../operations/jobs/job-answers.ts';
-import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
+import type { JobHistory, JobRow, RunRow } from '../../answers/job.ts';
+import { formatSkipped } from '../../answers/skipped-runs.ts';
 import { pairs, when, listView, recordTable } from '../layout.ts';
 import { plainText } from '../plain-text.ts';
 import type { Style, ViewContext } from '../terminal.ts';

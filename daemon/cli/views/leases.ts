@@ -7,8 +7,8 @@ import type {
   QuorumAnswer,
   YieldAnswer,
   ParkAnswer,
-} from '../../operations/leases/lease-answers.ts';
-import type { EnvDetails, EnvRow } from '../../operations/environments/env-answers.ts';
+} from '../../answers/lease.ts';
+import type { EnvDetails, EnvRow } from '../../answers/env.ts';
 import { ago, pairs, state, table, when, listView } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { count } from '../../../crdt/listed.ts';

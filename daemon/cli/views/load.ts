@@ -4,7 +4,7 @@ import type {
   LoadSeries,
   ServiceLoadAnswer,
   UsageHistory,
-} from '../../operations/hosts/load-answers.ts';
+} from '../../answers/load.ts';
 import { size, table } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { availabilityPeriods, availabilityText, usageRows, lastOf } from '../../load/usage.ts';

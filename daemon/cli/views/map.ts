@@ -1,5 +1,5 @@
 /** Formats the cluster map as text: a table of hosts by group, and a table of the services and storage on them. */
-import type { MapAnswer, MapBox, MapRelation, MapTone } from '../../map/response.ts';
+import type { MapAnswer, MapBox, MapRelation, MapTone } from '../../answers/map.ts';
 import { table, when } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { count } from '../../../crdt/listed.ts';

@@ -1,20 +1,20 @@
 /** Formats the output of `status`, `findings`, `alert`, `info`, `doctor` and `audit`. */
-import { sentenceOf, type Finding } from '../../health/findings/finding.ts';
-import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-answers.ts';
-import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
+import { sentenceOf, type Finding } from '../../answers/finding.ts';
+import type { StatusAnswer, AlertRow } from '../../answers/overview.ts';
+import type { AuditRow, StrangerRow } from '../../answers/cluster.ts';
 import { serviceTotals, hasWarning } from '../../health/services/health-classes.ts';
 import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { serviceTable } from './services.ts';
 import { count, firstOf, listed, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../health/findings/kinds.ts';
-import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../answers/doctor.ts';
 import {
   fitsSeveral,
   noFailoverCode,
   formatProtectionTotals,
   formatReason,
-} from '../../health/protection/verdict.ts';
+} from '../../answers/protection.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 
 const projectsShownMax = 20;

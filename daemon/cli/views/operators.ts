@@ -4,8 +4,8 @@ import type {
   LoginsAnswer,
   OperatorRow,
   TotpStatus,
-} from '../../operations/operators/operator-answers.ts';
-import type { RevertAnswer } from '../../operations/history/history-answers.ts';
+} from '../../answers/operator.ts';
+import type { RevertAnswer } from '../../answers/history.ts';
 import type {
   DisplayAnswer,
   DisplayRow,
@@ -15,7 +15,7 @@ import type {
   OperatorRightsAnswer,
   PassphraseAnswer,
   RecoverAnswer,
-} from '../../operations/cluster/cluster-answers.ts';
+} from '../../answers/cluster.ts';
 import { loginLinkLines } from '../../operations/operators/format-login-link.ts';
 import { table, when, listView, recordTable } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';

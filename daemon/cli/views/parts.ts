@@ -1,12 +1,8 @@
 /** Formatting helpers that several CLI views share. */
 import { afterName } from '../../../crdt/reason.ts';
-import type { EditAnswer, PlanAnswer } from '../../operations/edit-answers.ts';
-import type {
-  ForeignFields,
-  ApplyNotes,
-  ImageToBuild,
-} from '../../operations/desired/apply-answers.ts';
-import type { InstanceRow } from '../../operations/services/service-answers.ts';
+import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
+import type { ForeignFields, ApplyNotes, ImageToBuild } from '../../answers/apply.ts';
+import type { InstanceRow } from '../../answers/service.ts';
 import { fieldInFile } from '../../operations/history/format-change.ts';
 import {
   replicationLines,

@@ -1,9 +1,9 @@
 /** Formats the short output of `apply` and `plan` for a Compose project, in the terms of Docker Compose. */
 import { count, firstOf } from '../../../crdt/listed.ts';
 import { briefPlan, describeSurvival, type ProjectReport } from '../../compose/project-report.ts';
-import type { ProjectOutline } from '../../operations/desired/apply-answers.ts';
-import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
-import type { PlanAnswer } from '../../operations/edit-answers.ts';
+import type { ProjectOutline } from '../../answers/apply.ts';
+import type { ApplyAnswer } from '../../answers/desired.ts';
+import type { PlanAnswer } from '../../answers/edit.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
 import { planTable } from '../layout.ts';
 import type { Style } from '../terminal.ts';

@@ -1,13 +1,9 @@
 /** Formats the output of `ps` and of the `service`, `project`, `image` and `volume` commands. */
-import type { EditAnswer } from '../../operations/edit-answers.ts';
-import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import type { ImageRow, VolumeRow } from '../../operations/images/image-answers.ts';
-import type {
-  InstanceRow,
-  ServiceDetails,
-  ServiceRow,
-} from '../../operations/services/service-answers.ts';
-import type { ProjectRow, ProjectDetails } from '../../operations/projects/project-answers.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
+import type { ChangeAnswer } from '../../answers/rollout.ts';
+import type { ImageRow, VolumeRow } from '../../answers/image.ts';
+import type { InstanceRow, ServiceDetails, ServiceRow } from '../../answers/service.ts';
+import type { ProjectRow, ProjectDetails } from '../../answers/project.ts';
 import { ago, pairs, size, state, table, listView } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { jobPairs } from './jobs.ts';
@@ -15,7 +11,7 @@ import { editedText, instanceTable, planLines } from './parts.ts';
 import { isServiceHealthy } from '../../health/services/health-classes.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { ClusterError, ErrorCode } from '../../base/errors.ts';
-import type { MoveAnswer } from '../../operations/leases/lease-answers.ts';
+import type { MoveAnswer } from '../../answers/lease.ts';
 import type { Params } from '../client.ts';
 
 const secretsNamedMax = 5;

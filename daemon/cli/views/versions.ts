@@ -1,5 +1,5 @@
 /** Formats a project's versions and rollbacks. */
-import type { ProjectRollback, ProjectVersion } from '../../operations/history/history-answers.ts';
+import type { ProjectRollback, ProjectVersion } from '../../answers/history.ts';
 import { diffLines, listView, when } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { planLines, summaryLines } from './parts.ts';

@@ -8,7 +8,7 @@ import { envDoc } from '../../operations/operation.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { selfHost } from '../../operations/find-host.ts';
 import { watchedServices, type ServiceProblem } from './service-problems.ts';
-import type { AlertRow } from '../../operations/overview/overview-answers.ts';
+import type { AlertRow } from '../../answers/overview.ts';
 import {
   alertOf,
   alertsOfAll,

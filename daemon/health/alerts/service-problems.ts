@@ -4,7 +4,7 @@ import { engineAbsentMs } from '../../exclusive/probes.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { instanceRows } from '../../operations/hosts/host-rows.ts';
 import { guardedServices, worldOf } from '../../operations/leases/lease-view.ts';
-import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
+import type { ChangeAnswer } from '../../answers/rollout.ts';
 import { formatCauses, nextStep, serviceStates } from '../services/service-states.ts';
 import { isPausedOnPurpose, type ServiceStatus } from '../services/service-status.ts';
 import type { Problem } from '../../base/problem.ts';

@@ -1,5 +1,5 @@
 /** The result of one `doctor` check, without the check's name. */
-import type { CheckRow } from './doctor-answers.ts';
+import type { CheckRow } from '../../answers/doctor.ts';
 import type { Problem } from '../../base/problem.ts';
 
 export type CheckResult = Pick<CheckRow, 'result' | 'detail' | 'todo'>;

@@ -10,7 +10,7 @@ import { defaultConfig } from '../../base/config.ts';
 import { reasonOf, ClusterError } from '../../base/errors.ts';
 import { logLocation } from '../../member/problems/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { CheckRow, DoctorAnswer } from './doctor-answers.ts';
+import type { CheckRow, DoctorAnswer } from '../../answers/doctor.ts';
 import { leaseChecks, leasePortOf } from './doctor-leases.ts';
 import { programsCheck } from './doctor-programs.ts';
 import { bad, good, warn, resultOf, type CheckResult, type NamedCheck } from './check-result.ts';

@@ -1,6 +1,6 @@
 /** Creates findings for alerts and alarm events that no other finding covers. */
 import { listed } from '../../../crdt/listed.ts';
-import type { EventRow } from '../../operations/overview/overview-answers.ts';
+import type { EventRow } from '../../answers/overview.ts';
 import { daemonDownAlertKind } from '../../operations/hosts/unreachable-since.ts';
 import type { Situation } from '../situation.ts';
 import { alertRefs, instanceName, ranks, type Draft } from './draft.ts';

@@ -1,7 +1,7 @@
 /** Groups unhealthy services by root cause, so that users see one finding per cause. Each service has exactly one cause. */
 import type { ServiceStatus } from '../services/service-status.ts';
-import type { AlertRow } from '../../operations/overview/overview-answers.ts';
-import type { ExclusiveRow } from '../../operations/leases/lease-answers.ts';
+import type { AlertRow } from '../../answers/overview.ts';
+import type { ExclusiveRow } from '../../answers/lease.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
 import { isInProgress } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';

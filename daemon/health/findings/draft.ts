@@ -3,8 +3,8 @@
  * acknowledgement has not been added yet.
  */
 import { listed } from '../../../crdt/listed.ts';
-import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import type { AlertRow } from '../../operations/overview/overview-answers.ts';
+import type { InstanceRow } from '../../answers/service.ts';
+import type { AlertRow } from '../../answers/overview.ts';
 import type { ObjectRef, Problem } from '../../base/problem.ts';
 import type { Situation } from '../situation.ts';
 

@@ -2,7 +2,7 @@
 import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { listed, count } from '../../../crdt/listed.ts';
-import type { ConflictRow } from '../../operations/history/history-answers.ts';
+import type { ConflictRow } from '../../answers/history.ts';
 import { fieldInFile } from '../../operations/history/format-change.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes } from './causes.ts';

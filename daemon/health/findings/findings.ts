@@ -36,7 +36,7 @@ import {
   lostFindings,
   awaitedDataFindings,
 } from './services.ts';
-import { type Finding, sentenceOf } from './finding.ts';
+import { type Finding, sentenceOf } from '../../answers/finding.ts';
 import { keyOf, objectRefs } from '../../base/problem.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { withEnv } from '../../cli/env-hints.ts';

@@ -1,6 +1,6 @@
 /** Findings for unreachable hosts and container engines. Each finding lists everything that the outage affects. */
-import type { RoleRow } from '../../operations/hosts/host-answers.ts';
-import type { AlertRow } from '../../operations/overview/overview-answers.ts';
+import type { RoleRow } from '../../answers/host.ts';
+import type { AlertRow } from '../../answers/overview.ts';
 import { daemonDownAlertKind } from '../../operations/hosts/unreachable-since.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes, UnhealthyService } from './causes.ts';

@@ -1,5 +1,5 @@
 /** Findings for failing services, leases without a holder, and storage whose primary data is missing. */
-import type { ServiceRow } from '../../operations/services/service-answers.ts';
+import type { ServiceRow } from '../../answers/service.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
@@ -8,7 +8,7 @@ import { objectRefs } from '../../base/problem.ts';
 import { hostSpecificPaths } from '../../../crdt/compose/pinning.ts';
 import { holderOf } from '../../operations/leases/lease-view.ts';
 import { formatReplicaAge, type LostPrimary } from '../../operations/data/storage-copies.ts';
-import type { AlertRow } from '../../operations/overview/overview-answers.ts';
+import type { AlertRow } from '../../answers/overview.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { hasWarning } from '../services/health-classes.ts';
 import { formatCauses } from '../services/service-states.ts';

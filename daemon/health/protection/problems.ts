@@ -8,7 +8,7 @@ import {
   noFailoverCode,
   type Protection,
   type ProtectionReason,
-} from './verdict.ts';
+} from '../../answers/protection.ts';
 
 /** Returns one problem for each subject that has a reason of one of these kinds. Stopped projects have none. */
 export function failoverProblems(

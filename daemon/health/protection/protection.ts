@@ -16,7 +16,7 @@ import { MemoryCheck } from './memory.ts';
 import { regularServiceReason } from './regular-services.ts';
 import { hostOfLease, nameOfLease, type Found, type Scope } from './scope.ts';
 import { preparing, quorumReason, standbysOf, type Standbys } from './standbys.ts';
-import { reasonKinds, type Protection, type ProtectionReason } from './verdict.ts';
+import { reasonKinds, type Protection, type ProtectionReason } from '../../answers/protection.ts';
 
 export interface ProtectionOptions {
   readonly project?: string;

@@ -4,7 +4,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
 import type { LeaseSubject } from '../../plan/leases/leases.ts';
-import type { ProtectionReason } from './verdict.ts';
+import type { ProtectionReason } from '../../answers/protection.ts';
 
 export interface Scope {
   readonly world: LeaseWorld;

@@ -7,7 +7,7 @@ import { isOnline } from '../../../crdt/model.ts';
 import { instancesOf } from '../../operations/hosts/host-rows.ts';
 import { reportsOn } from '../../operations/data/replicas.ts';
 import { quorumOf } from '../../operations/environments/quorum.ts';
-import type { CandidateRow } from '../../operations/leases/lease-answers.ts';
+import type { CandidateRow } from '../../answers/lease.ts';
 import { candidateRows, isFrozen } from '../../operations/leases/lease-rows.ts';
 import {
   holderOf,

@@ -2,7 +2,7 @@
 import { withMore } from '../../../crdt/listed.ts';
 import { quorumAdvice, quorumOf, votersOf } from '../../operations/environments/quorum.ts';
 import { exclusiveServices } from '../../operations/hosts/host-rows.ts';
-import type { CandidateRow } from '../../operations/leases/lease-answers.ts';
+import type { CandidateRow } from '../../answers/lease.ts';
 import { candidateRows, isFrozen } from '../../operations/leases/lease-rows.ts';
 import {
   holderOf,
@@ -11,7 +11,7 @@ import {
   type LeaseWorld,
 } from '../../operations/leases/lease-view.ts';
 import type { Evaluation } from './conditions.ts';
-import type { InstanceRow } from '../../operations/services/service-answers.ts';
+import type { InstanceRow } from '../../answers/service.ts';
 import { explained, type ServiceStatus } from './service-status.ts';
 import { yieldNote } from '../../operations/leases/yielded-hosts.ts';
 

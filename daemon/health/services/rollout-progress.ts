@@ -27,7 +27,7 @@ import {
   isOtherImage,
 } from '../../plan/explain/version-diff.ts';
 import { isoOf } from '../../base/format-time.ts';
-import type { ChangeAnswer, ChangedSlot } from '../../operations/services/rollout-answers.ts';
+import type { ChangeAnswer, ChangedSlot } from '../../answers/rollout.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';

@@ -6,7 +6,7 @@ import { hostNames } from '../../member/host-names.ts';
 import { knownRuns } from '../../exclusive/jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { activeRollouts } from './rollout-progress.ts';
-import type { InstanceRow, ServiceRow } from '../../operations/services/service-answers.ts';
+import type { InstanceRow, ServiceRow } from '../../answers/service.ts';
 import { unplaceableEntry } from '../../plan/explain/unplaced-services.ts';
 import { leaseOf, leaseSubjects } from '../../plan/leases/leases.ts';
 import { awaitedFiles } from './awaited-files.ts';

@@ -8,7 +8,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, Unplaceable } from '../../../crdt/plan.ts';
 import { missingRoleReason } from '../../plan/placement/eligibility.ts';
 import { isJob } from '../../plan/render/render-settings.ts';
-import type { InstanceRow } from '../../operations/services/service-answers.ts';
+import type { InstanceRow } from '../../answers/service.ts';
 import { type Evaluation, type SeenSlot, type AwaitedFiles, running } from './conditions.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import { isRefused } from './start-failures.ts';

@@ -9,11 +9,7 @@ import { guardedServices, type LeaseWorld } from '../../operations/leases/lease-
 import type { RowCache } from '../../operations/row-cache.ts';
 import { isServiceHealthy } from './health-classes.ts';
 import { withLeaseWaits } from './lease-waits.ts';
-import type {
-  CauseCode,
-  InstanceRow,
-  ServiceRow,
-} from '../../operations/services/service-answers.ts';
+import type { CauseCode, InstanceRow, ServiceRow } from '../../answers/service.ts';
 import { serviceStatuses } from './service-rows.ts';
 import { explained, isPausedOnPurpose, stateOf, type ServiceStatus } from './service-status.ts';
 

@@ -1,6 +1,6 @@
 /** The status of a service, as shared by API responses, alerts and `--wait`. */
-import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import type { ServiceRow, ServiceState } from '../../operations/services/service-answers.ts';
+import type { ChangeAnswer } from '../../answers/rollout.ts';
+import type { ServiceRow, ServiceState } from '../../answers/service.ts';
 import type { Evaluation, SeenSlot } from './conditions.ts';
 import { isServiceHealthy } from './health-classes.ts';
 

@@ -1,7 +1,7 @@
 /** Classifies why an instance cannot start or has exited, and recommends the next step. */
 import { logLocation } from '../../member/problems/log-location.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
-import type { CauseCode, InstanceRow } from '../../operations/services/service-answers.ts';
+import type { CauseCode, InstanceRow } from '../../answers/service.ts';
 import { instanceReason, problemOf } from '../../../crdt/facts/instance-reason.ts';
 import type { KernelProblem } from '../../../crdt/facts/instances-fact.ts';
 import type { StartProblem } from '../../../crdt/reason.ts';

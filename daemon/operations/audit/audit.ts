@@ -7,7 +7,7 @@ import { findHost, runOn } from '../find-host.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation } from '../operation.ts';
 import { auditedParams } from './audited-params.ts';
-import type { AuditRow, StrangerRow } from '../cluster/cluster-answers.ts';
+import type { AuditRow, StrangerRow } from '../../answers/cluster.ts';
 import type { HostTools } from '../tools.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle } from '../handle.ts';

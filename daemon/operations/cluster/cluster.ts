@@ -13,7 +13,7 @@ import { inviteOperations, type InviteDeps } from './invite.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
-import { warningMark } from '../wire.ts';
+import { warningMark } from '../../answers/wire.ts';
 import {
   addressCheck,
   isForeignAddress,

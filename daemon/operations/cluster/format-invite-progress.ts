@@ -1,5 +1,5 @@
 /** Formats the progress of an invited host for users. Keep the imports light, because the CLI loads this file too. */
-import type { InvitedHost } from './invite-answers.ts';
+import type { InvitedHost } from '../../answers/invite.ts';
 
 export function formatInviteProgress({ host, address, step, reason, todo }: InvitedHost): string {
   const from = host === null ? address : address === '' ? host : `${host} (${address})`;

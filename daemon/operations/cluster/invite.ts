@@ -23,7 +23,7 @@ import { nodeOf, type Operation } from '../operation.ts';
 import { until } from '../until.ts';
 import { firstRoleName } from '../hosts/first-role.ts';
 import { apiPortDefault, metaParam, withPort, ttlParam } from './host-params.ts';
-import type { InvitedHost } from './invite-answers.ts';
+import type { InvitedHost } from '../../answers/invite.ts';
 import { formatInviteProgress } from './format-invite-progress.ts';
 import { clusterOf, signerOf, type ClusterAccess, type Lifecycle } from './lifecycle.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';

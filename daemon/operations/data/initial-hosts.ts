@@ -15,7 +15,7 @@ import { findHost, aliveHosts } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { hostNames } from '../../member/host-names.ts';
-import type { SettledStorage } from '../desired/apply-answers.ts';
+import type { SettledStorage } from '../../answers/apply.ts';
 import { inspectPathOn, withFiles } from './inspect-path.ts';
 import { findResumedStorage, type ResumedStorage } from './resumed-storage.ts';
 import { storageLease } from '../../exclusive/storage-facts.ts';

@@ -4,12 +4,12 @@ import { firstLevel, snapshotsLevel } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { ApplyNotes, ReplicationNote } from '../desired/apply-answers.ts';
+import type { ApplyNotes, ReplicationNote } from '../../answers/apply.ts';
 import { methodIn, reportsOn, snapshotProblems } from './replicas.ts';
 import { freeAt, inventoryTopic, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { formatBytes } from '../../base/sizes.ts';
-import type { PlanAnswer } from '../edit-answers.ts';
+import type { PlanAnswer } from '../../answers/edit.ts';
 
 export function replicationNotes(
   node: NodeApi,

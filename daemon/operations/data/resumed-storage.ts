@@ -9,7 +9,7 @@ import { askedFactsLevel } from '../../member/current-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
-import { warningMark } from '../wire.ts';
+import { warningMark } from '../../answers/wire.ts';
 import {
   earlierCopies,
   formerPrimary,

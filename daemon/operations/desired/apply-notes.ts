@@ -6,11 +6,11 @@ import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import { writtenData } from '../../plan/data/written-paths.ts';
-import type { ApartServices, ApplyNotes, ForeignFields } from './apply-answers.ts';
+import type { ApartServices, ApplyNotes, ForeignFields } from '../../answers/apply.ts';
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { sectionInFile, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf } from '../../../crdt/document/leaves.ts';
-import type { ApplyAnswer } from './desired-answers.ts';
+import type { ApplyAnswer } from '../../answers/desired.ts';
 import { refuse } from '../../base/errors.ts';
 
 export interface Applied {

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { reasonOf, invalid } from '../../base/errors.ts';
 import { nodeOf, type Operation, type OperationContext, type StreamIo } from '../operation.ts';
-import type { ClientLine } from '../wire.ts';
+import type { ClientLine } from '../../answers/wire.ts';
 import { handle } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { open } from 'node:fs/promises';

@@ -10,7 +10,7 @@ import type {
   ImageToBuild,
   UnseenImage,
   UnusedFiles,
-} from './apply-answers.ts';
+} from '../../answers/apply.ts';
 import { formatWaiting } from '../services/dependents.ts';
 
 const rsyncLimits =

@@ -6,7 +6,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { refuse } from '../../base/errors.ts';
-import type { EditAnswer } from '../edit-answers.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';

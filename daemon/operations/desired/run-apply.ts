@@ -5,8 +5,8 @@
 import { editMessage } from '../../../crdt/file/edit-message.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { ApplyAnswer } from './desired-answers.ts';
-import type { PlanAnswer } from '../edit-answers.ts';
+import type { ApplyAnswer } from '../../answers/desired.ts';
+import type { PlanAnswer } from '../../answers/edit.ts';
 import { permissionWarnings } from '../edit-document.ts';
 import { yieldToEventLoop } from '../yielding.ts';
 import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
@@ -40,7 +40,7 @@ import {
 } from '../planning/planning.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
-import { changeIsMade, nothingIsChanged, warningMark } from '../wire.ts';
+import { changeIsMade, nothingIsChanged, warningMark } from '../../answers/wire.ts';
 import { compare, parse, appliedTo, parseOriginalText, type FileParams } from './compare-file.ts';
 import { dataChangesOf } from '../../projects/data-changes.ts';
 import { usersIn } from './file-edits.ts';
@@ -51,7 +51,7 @@ import type { LeafPut, Edit } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { rememberedNumbers } from '../../exclusive/storage-facts.ts';
-import type { ApplyNotes } from './apply-answers.ts';
+import type { ApplyNotes } from '../../answers/apply.ts';
 import {
   initialHostPuts,
   planInitialization,

@@ -5,7 +5,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { serviceStatuses } from '../../health/services/service-rows.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import type { RunningService } from './desired-answers.ts';
+import type { RunningService } from '../../answers/desired.ts';
 
 export function runningServices(
   context: OperationContext,

@@ -10,7 +10,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { hasCopies, isProjectStorage, notChecked } from '../../health/protection/configuration.ts';
 import { protectionOf } from '../../health/protection/protection.ts';
-import { toObstacles } from '../../health/protection/verdict.ts';
+import { toObstacles } from '../../answers/protection.ts';
 import { leaseWarnings, pinWarnings } from '../../plan/explain/lease-warnings.ts';
 import { committedInputs, leaseSubjects } from '../../plan/leases/leases.ts';
 import { twoHostWarnings } from '../../plan/leases/sole-voter.ts';
@@ -22,7 +22,7 @@ import { lackingParts, partsMax } from '../hosts/host-parts.ts';
 import { worldOf } from '../leases/lease-view.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import type { Proposal } from '../planning/planning.ts';
-import type { ApplyNotes } from './apply-answers.ts';
+import type { ApplyNotes } from '../../answers/apply.ts';
 import { requiredHostPaths } from './host-path-warnings.ts';
 
 /** Returns why a host cannot do something, as a phrase that follows its name, or null if it can. */

@@ -3,7 +3,7 @@
  * applied, no plan is created, because it would apply them too.
  */
 import type { Edit } from '../../../crdt/document/leaves.ts';
-import type { EditAnswer } from '../edit-answers.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import {
   commit,

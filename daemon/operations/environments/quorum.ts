@@ -5,7 +5,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { majorityOf, type VoterConfig } from '../../lease/model.ts';
-import type { QuorumAnswer, VoterRow } from '../leases/lease-answers.ts';
+import type { QuorumAnswer, VoterRow } from '../../answers/lease.ts';
 import { hostName, type LeaseWorld } from '../leases/lease-view.ts';
 import { count } from '../../../crdt/listed.ts';
 import { compareText } from '../../../crdt/codec.ts';

@@ -19,7 +19,7 @@ import { editDocument } from '../edit-document.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { assertExists, assertLatest } from './access.ts';
-import type { ChainAnswer, EnvCreated } from './env-answers.ts';
+import type { ChainAnswer, EnvCreated } from '../../answers/env.ts';
 import { levelRefused } from './env.ts';
 
 export const registryOperations: readonly Operation[] = [

@@ -5,7 +5,7 @@
  */
 import { formatDuration, formatSize } from '../../../crdt/durations.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import type { ValueChange, KeptField } from './history-answers.ts';
+import type { ValueChange, KeptField } from '../../answers/history.ts';
 
 type Formatter = (object: string, to: LeafValue) => string | null;
 

@@ -4,7 +4,7 @@ import type { LeafPut, LeafReader, LeafValue } from '../../../crdt/document/leav
 import { levelPointer } from '../../../crdt/levels.ts';
 import { equalLeaves, segmentsOf } from '../../../crdt/document/leaves.ts';
 import type { NodeApi, PastChange, PastEdit } from '../../node-api.ts';
-import type { HistoryRow, ValueChange } from './history-answers.ts';
+import type { HistoryRow, ValueChange } from '../../answers/history.ts';
 import type { Subjects, Field } from './subjects.ts';
 import { isShownLeaf } from '../../../crdt/kinds/shown-leaves.ts';
 import { isProgress } from '../../../crdt/deployment-records.ts';

@@ -4,7 +4,7 @@ import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectKinds, sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
-import type { HistoryRow, KeptField, UndoAnswer } from './history-answers.ts';
+import type { HistoryRow, KeptField, UndoAnswer } from '../../answers/history.ts';
 import { envDoc, nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { findHost } from '../find-host.ts';
 import { changesOf, isInternal, valueChange } from './history-changes.ts';

@@ -3,7 +3,7 @@
  * of a large one that was written in several parts.
  */
 import type { NodeApi, PastEdit } from '../../node-api.ts';
-import type { HistoryRow } from './history-answers.ts';
+import type { HistoryRow } from '../../answers/history.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { parsePartMessage } from '../../../crdt/older-reasons.ts';
 import { onlyMatch } from '../../base/only-match.ts';

@@ -16,9 +16,9 @@ import { previewData, restoreData, runningIn } from '../../projects/restore-data
 import { rollbackTarget } from '../../projects/rollback-target.ts';
 import { formatUnusedFiles } from '../desired/format-notes.ts';
 import { workPuts } from '../services/service-change.ts';
-import { warningMark } from '../wire.ts';
+import { warningMark } from '../../answers/wire.ts';
 import { compareDefinitions } from './compare-definitions.ts';
-import type { ProjectRollback, ProjectVersion } from './history-answers.ts';
+import type { ProjectRollback, ProjectVersion } from '../../answers/history.ts';
 import { rowOf } from './past-edits.ts';
 import {
   contentOf,

@@ -14,7 +14,7 @@ import { assertNothingBound } from '../services/host-bound-services.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { waitMsDefault } from '../../cli/flags.ts';
 import { countdown, until, waitAtMost } from '../until.ts';
-import type { DrainAnswer, LeftWork } from './host-answers.ts';
+import type { DrainAnswer, LeftWork } from '../../answers/host.ts';
 import { hostFactOf, hostState, instancesOf } from './host-rows.ts';
 import {
   hasNoTarget,

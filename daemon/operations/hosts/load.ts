@@ -14,7 +14,7 @@ import type {
   LoadSeries,
   UsageHistory,
   UsageName,
-} from './load-answers.ts';
+} from '../../answers/load.ts';
 import { findService } from '../services/named-service.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';

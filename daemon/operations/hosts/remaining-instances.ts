@@ -16,7 +16,7 @@ import {
   type Move,
 } from '../../plan/moves/move-blockers.ts';
 import { formatNextWindow, type WallTime } from '../../plan/schedule/windows.ts';
-import type { LeftWork } from './host-answers.ts';
+import type { LeftWork } from '../../answers/host.ts';
 import { exclusiveServices, hostState, instancesOf } from './host-rows.ts';
 import { liveInstances, isInstanceReady } from './live-instances.ts';
 import { whyItStays } from '../../../crdt/older-reasons.ts';

@@ -15,7 +15,7 @@ import {
   soleCopies,
   unconfirmedWrites,
 } from '../data/sole-copies.ts';
-import type { EditAnswer } from '../edit-answers.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
 import { isHome } from '../environments/access.ts';
 import { votersOf, forceCommand, lostMajority, type LostMajority } from '../environments/quorum.ts';
 import { findHost } from '../find-host.ts';
@@ -26,7 +26,7 @@ import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
 import type { HostTools } from '../tools.ts';
 import { assertCanDepart, drainAndDepart } from './departure.ts';
-import type { HostRemovedAnswer } from './host-answers.ts';
+import type { HostRemovedAnswer } from '../../answers/host.ts';
 import {
   assertNothingParked,
   assertVoteCanMove,

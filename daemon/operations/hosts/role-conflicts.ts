@@ -1,6 +1,6 @@
 /** Decides which roles a host can get in addition to its own. */
 import type { EnvView, HostView } from '../../../crdt/model.ts';
-import type { InfoAnswer } from '../cluster/cluster-answers.ts';
+import type { InfoAnswer } from '../../answers/cluster.ts';
 
 type Host = Pick<HostView, 'name' | 'roles'>;
 

@@ -1,7 +1,7 @@
 /** A stopped role is removed from its host, and the host's metadata records that it can be started again. */
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import type { HostNote } from './host-answers.ts';
+import type { HostNote } from '../../answers/host.ts';
 
 const key = 'trellis/stopped';
 

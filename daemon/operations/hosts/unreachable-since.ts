@@ -4,8 +4,8 @@
  */
 import { isoOf } from '../../base/format-time.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { EventRow, AlertRow } from '../overview/overview-answers.ts';
-import type { HostRow } from './host-answers.ts';
+import type { EventRow, AlertRow } from '../../answers/overview.ts';
+import type { HostRow } from '../../answers/host.ts';
 import { olderEventHost } from '../../../crdt/older-reasons.ts';
 
 /** The alert kind for a host whose daemon is not responding while its guard process is. */

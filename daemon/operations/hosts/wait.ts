@@ -1,5 +1,5 @@
 /** Waits until a host reaches a state, for `trellis host wait` and for `--wait` on host commands. */
-import type { HostState, WaitedAnswer } from './host-answers.ts';
+import type { HostState, WaitedAnswer } from '../../answers/host.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { instanceOf } from '../../plan/data/volume-data.ts';

@@ -12,7 +12,7 @@ import {
   manifestBytesMax,
 } from '../../../plugins/docker/images/manifest.ts';
 import { ClusterError } from '../../base/errors.ts';
-import type { ImageRow } from './image-answers.ts';
+import type { ImageRow } from '../../answers/image.ts';
 import { usableBlobs } from '../desired/uploads.ts';
 import type { OperationContext } from '../operation.ts';
 import { parseJson } from '../wire-lines.ts';

@@ -9,7 +9,7 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { asClusterError } from '../../base/errors.ts';
-import type { ImageRow } from './image-answers.ts';
+import type { ImageRow } from '../../answers/image.ts';
 import type { ImagesOfFile } from './apply-images.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { tryDocument, settingPut } from '../edit-document.ts';

@@ -13,7 +13,7 @@ import { equalLeaves, pointerOf, segmentsOf, type LeafPut } from '../../../crdt/
 import { decodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { asClusterError, reasonOf } from '../../base/errors.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
-import type { ImagesFound } from '../desired/apply-answers.ts';
+import type { ImagesFound } from '../../answers/apply.ts';
 import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
 import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { hasImagePorts, type Claimant } from '../../../crdt/addresses/host-claims.ts';

@@ -6,7 +6,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { VolumeRow, VolumesRemovedAnswer } from './image-answers.ts';
+import type { VolumeRow, VolumesRemovedAnswer } from '../../answers/image.ts';
 import { handle } from '../handle.ts';
 import { findHost, runOn } from '../find-host.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';

@@ -6,7 +6,7 @@ import { dueRun, nextRunMs } from '../../exclusive/jobs/due-run.ts';
 import { isManual, knownRuns, tickOf, type RunRecord } from '../../exclusive/jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../base/time-zones.ts';
-import type { JobHistory, JobRow, RunRow } from './job-answers.ts';
+import type { JobHistory, JobRow, RunRow } from '../../answers/job.ts';
 import { isoOf } from '../../base/format-time.ts';
 
 export function jobsOf(node: NodeApi, wallMs: number): readonly JobHistory[] {

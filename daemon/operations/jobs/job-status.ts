@@ -5,10 +5,10 @@
 import { runOnce } from '../../../crdt/kinds/run.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { failuresIn, runNumber, runInProgress, type RunRecord } from '../../exclusive/jobs/runs.ts';
-import type { ServiceRow } from '../services/service-answers.ts';
+import type { ServiceRow } from '../../answers/service.ts';
 import type { ServiceStatus } from '../../health/services/service-status.ts';
 import type { Evaluation } from '../../health/services/conditions.ts';
-import { formatSkipped } from './skipped-runs.ts';
+import { formatSkipped } from '../../answers/skipped-runs.ts';
 
 /** The normal conditions of a job's containers during and between runs. */
 const ofRuns: readonly Evaluation['state'][] = [

@@ -8,7 +8,7 @@ import { memberOf, nodeOf, type Operation, type OperationContext } from '../oper
 import { editAndPlan } from '../planning/planning.ts';
 import { findService } from '../services/named-service.ts';
 import { until } from '../until.ts';
-import type { JobHistory, RunRow } from './job-answers.ts';
+import type { JobHistory, RunRow } from '../../answers/job.ts';
 import { withoutRuns, jobsOf, waitingMessage } from './job-rows.ts';
 import { jobCommands } from '../../cli/commands/jobs.ts';
 import { notFound } from '../../base/only-match.ts';

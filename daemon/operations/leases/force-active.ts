@@ -13,7 +13,7 @@ import { handle } from '../handle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { storageOfLease } from '../services/host-bound-services.ts';
 import type { HostTools } from '../tools.ts';
-import type { MoveAnswer } from './lease-answers.ts';
+import type { MoveAnswer } from '../../answers/lease.ts';
 import { withArrival } from './lease-arrival.ts';
 import {
   argumentOf,

@@ -5,7 +5,7 @@ import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import { votersOf } from '../environments/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { isoOf } from '../../base/format-time.ts';
-import type { ParkAnswer, YieldAnswer } from './lease-answers.ts';
+import type { ParkAnswer, YieldAnswer } from '../../answers/lease.ts';
 import { isParkedByOperator, yieldWork } from '../../exclusive/leave.ts';
 import { isHostStopping, isSystemdStopping } from '../../guard/host-stopping.ts';
 import { isHeld } from '../../plan/leases/holders.ts';

@@ -20,7 +20,7 @@ import type {
   LeaseTiming,
   MoveAnswer,
   QuorumAnswer,
-} from './lease-answers.ts';
+} from '../../answers/lease.ts';
 import {
   candidatesOfLease,
   holderOf,

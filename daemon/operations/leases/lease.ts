@@ -12,10 +12,10 @@ import {
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
 import { replicasOf } from '../data/storage-copies.ts';
-import type { EditAnswer } from '../edit-answers.ts';
+import type { EditAnswer } from '../../answers/edit.ts';
 import { storageOfLease, replicationAdvice } from '../services/host-bound-services.ts';
 import { findHost, runOn } from '../find-host.ts';
-import type { CandidateRow, LeaseDetails, LeaseRow, MoveAnswer } from './lease-answers.ts';
+import type { CandidateRow, LeaseDetails, LeaseRow, MoveAnswer } from '../../answers/lease.ts';
 import {
   command,
   leaseWorld,

@@ -5,7 +5,7 @@
  */
 import { ClusterError, refuse } from '../../base/errors.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
-import type { CandidateRow, MoveAnswer } from './lease-answers.ts';
+import type { CandidateRow, MoveAnswer } from '../../answers/lease.ts';
 import { command, leaseWorld, withSteps } from './lease-commands.ts';
 import { candidateRows, moveAnswer } from './lease-rows.ts';
 import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from './lease-view.ts';

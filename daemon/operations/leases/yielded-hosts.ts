@@ -4,7 +4,7 @@ import { leaseTopic } from '../../exclusive/facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { isHome } from '../environments/access.ts';
 import { isoOf } from '../../base/format-time.ts';
-import type { HostNote } from '../hosts/host-answers.ts';
+import type { HostNote } from '../../answers/host.ts';
 
 /** Returns null unless the host is online and has yielded. */
 export function yieldNote(node: NodeApi, host: HostView): HostNote | null {

@@ -16,7 +16,7 @@ import {
   type LinesJob,
 } from './log-lines.ts';
 import type { OperationContext } from '../operation.ts';
-import type { OutputGap } from '../wire.ts';
+import type { OutputGap } from '../../answers/wire.ts';
 import { definedFields } from '../../base/defined.ts';
 
 /** How long to wait for the engine to report an exit after the last line. */

@@ -4,7 +4,7 @@
  */
 import type { RunRecord } from '../../exclusive/jobs/runs.ts';
 import type { StreamIo } from '../operation.ts';
-import type { FailedLog } from '../wire.ts';
+import type { FailedLog } from '../../answers/wire.ts';
 import type { LogSource } from './follow-logs.ts';
 import { sendLine, type LineOptions } from './log-lines.ts';
 

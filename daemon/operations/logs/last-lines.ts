@@ -3,10 +3,10 @@
  * need after a process exits.
  */
 import { reasonOf } from '../../base/errors.ts';
-import type { InstanceRow } from '../services/service-answers.ts';
+import type { InstanceRow } from '../../answers/service.ts';
 import { findHost, runOn } from '../find-host.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import type { OutputChunk } from '../wire.ts';
+import type { OutputChunk } from '../../answers/wire.ts';
 import { callOf } from '../call.ts';
 import { noInput } from '../wire-lines.ts';
 

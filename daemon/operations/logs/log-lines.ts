@@ -12,7 +12,7 @@ import type {
 import { timestampFromMs } from '../../base/timestamps.ts';
 import { parseTime } from '../time-param.ts';
 import type { OperationContext, StreamIo } from '../operation.ts';
-import type { OutputChunk, OutputEnd, OutputText } from '../wire.ts';
+import type { OutputChunk, OutputEnd, OutputText } from '../../answers/wire.ts';
 import { invalid, refuse } from '../../base/errors.ts';
 
 export const tailDefault = 10_000;

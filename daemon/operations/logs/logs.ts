@@ -35,7 +35,7 @@ import type {
   FailedLog,
   LogsAnswer,
   OutputChunk,
-} from '../wire.ts';
+} from '../../answers/wire.ts';
 import type {
   ContainerRuntime,
   LogOptions,

@@ -2,7 +2,7 @@
  * Formats the web UI's login link for users. Keep the imports light, because both the CLI and the daemon's startup
  * print it.
  */
-import type { LoginLinkAnswer } from './operator-answers.ts';
+import type { LoginLinkAnswer } from '../../answers/operator.ts';
 
 export function loginLinkLines(link: LoginLinkAnswer): readonly string[] {
   const { url, urls, operator, expiresAt, fingerprint } = link;

@@ -11,7 +11,7 @@ import { shownOnce, passphraseParam } from './operators.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
 import type { EditSession } from '../../node-api.ts';
-import type { LoginAnswer } from './operator-answers.ts';
+import type { LoginAnswer } from '../../answers/operator.ts';
 import { linkMsMax, LoginLinks } from '../../trust/login-links.ts';
 import { isoOf } from '../../base/format-time.ts';
 import type { Clock } from '../../base/ports.ts';

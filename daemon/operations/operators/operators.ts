@@ -13,7 +13,7 @@ import { createOperatorCode, isCodeOpen } from '../../trust/operator-codes.ts';
 import { generatePassphrase, createOperator, resealOperator } from '../../trust/operators.ts';
 import { assertStrongPassphrase } from '../../trust/passphrase.ts';
 import { parseRecovery } from '../../trust/recovery.ts';
-import type { OperatorRow } from './operator-answers.ts';
+import type { OperatorRow } from '../../answers/operator.ts';
 import { handle } from '../handle.ts';
 import { isoOf } from '../../base/format-time.ts';
 import {
@@ -32,7 +32,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { reportBypass, approverWarnings } from '../planning/approval.ts';
 import { isHome } from '../environments/access.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { warningMark } from '../wire.ts';
+import { warningMark } from '../../answers/wire.ts';
 import { notFound } from '../../base/only-match.ts';
 import { permissionList, permissionRows } from './permission-list.ts';
 

@@ -5,7 +5,7 @@ import { projectRightsLevel } from '../../../crdt/privileges/project-claims.ts';
 import { ClusterError, invalid } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperatorPermissions } from '../../trust/operator-codes.ts';
-import type { OperatorRow } from './operator-answers.ts';
+import type { OperatorRow } from '../../answers/operator.ts';
 
 export interface PermissionFlags {
   readonly right: string;

@@ -5,7 +5,7 @@ import { clusterDoc } from '../../../crdt/environments.ts';
 import { hex } from '../../../crdt/ids.ts';
 import { seal, type OperatorRecord } from '../../../crdt/records.ts';
 import { totpCommands as commands } from '../../cli/commands/totp.ts';
-import type { TotpSetup, TotpStatus } from './operator-answers.ts';
+import type { TotpSetup, TotpStatus } from '../../answers/operator.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
 import type { EditSession, NodeApi } from '../../node-api.ts';
 import { systemRandom } from '../../base/random.ts';
@@ -24,7 +24,7 @@ import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecy
 import { editDocument } from '../edit-document.ts';
 import { handle } from '../handle.ts';
 import { sessionOf, type Operation, type OperationContext } from '../operation.ts';
-import { warningMark } from '../wire.ts';
+import { warningMark } from '../../answers/wire.ts';
 import { operatorNamed, passphraseParam } from './operators.ts';
 import { assertLevelEverywhere } from './permission-list.ts';
 

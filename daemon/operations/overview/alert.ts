@@ -2,11 +2,11 @@
 import { ClusterError } from '../../base/errors.ts';
 import { findingsIn, fingerprintOf, textHash } from '../../health/findings/findings.ts';
 import { isInformational } from '../../health/findings/kinds.ts';
-import type { Finding } from '../../health/findings/finding.ts';
+import type { Finding } from '../../answers/finding.ts';
 import { alertRows } from '../../health/alerts/alert-rows.ts';
 import { editDocument, settingPut } from '../edit-document.ts';
 import { memberOf, sessionOf, nodeOf } from '../operation.ts';
-import type { AlertRow, AlertAckAnswer } from './overview-answers.ts';
+import type { AlertRow, AlertAckAnswer } from '../../answers/overview.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { situationOf } from '../../health/situation.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';

@@ -1,7 +1,7 @@
 /** `trellis events [-f]`: lists and follows the events of all hosts, oldest first. */
 import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { EventRow } from './overview-answers.ts';
+import type { EventRow } from '../../answers/overview.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext, type StreamIo } from '../operation.ts';
 import { ioOf } from '../logs/logs.ts';

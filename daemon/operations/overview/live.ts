@@ -2,10 +2,10 @@
 import { ClusterError } from '../../base/errors.ts';
 import { LiveTable } from '../../live/live-table.ts';
 import { instancesIn, snapshotOf, type Snapshot } from '../../live/snapshot.ts';
-import type { LiveMessage } from '../../live/topics.ts';
+import type { LiveMessage } from '../../answers/live.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { systemRandom } from '../../base/random.ts';
-import type { InstanceRow } from '../services/service-answers.ts';
+import type { InstanceRow } from '../../answers/service.ts';
 import { findHost } from '../find-host.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';

@@ -1,6 +1,6 @@
 /** `trellis map`: draws hosts, services and storage as one diagram, in JSON, SVG or PDF. */
 import { ClusterError, invalid } from '../../base/errors.ts';
-import type { MapAnswer, MapFile } from '../../map/response.ts';
+import type { MapAnswer, MapFile } from '../../answers/map.ts';
 import {
   boxId,
   type MapInput,
@@ -19,7 +19,7 @@ import { handle, type ParamsOf } from '../handle.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { InstanceRow, ServiceRow, WorkState } from '../services/service-answers.ts';
+import type { InstanceRow, ServiceRow, WorkState } from '../../answers/service.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { selfHost } from '../find-host.ts';
 import { hostRows, instanceRows } from '../hosts/host-rows.ts';

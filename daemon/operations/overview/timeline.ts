@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { ContainerRuntime, InstanceRun } from '../../../plugins/container-runtime.ts';
 import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { MomentAnswer, MomentRow } from './overview-answers.ts';
+import type { MomentAnswer, MomentRow } from '../../answers/overview.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';

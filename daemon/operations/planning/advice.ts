@@ -18,7 +18,7 @@ import { yieldToEventLoop } from '../yielding.ts';
 import { propose, makePlan, commit, refuseOtherPlan, type Proposal } from './planning.ts';
 import { handle } from '../handle.ts';
 import { adviceCommands } from '../../cli/commands/advice.ts';
-import type { AdviceAnswer, PlanAnswer } from '../edit-answers.ts';
+import type { AdviceAnswer, PlanAnswer } from '../../answers/edit.ts';
 import type { Plan, PlanHost } from '../../../crdt/plan.ts';
 import { listed, firstOf } from '../../../crdt/listed.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';

@@ -4,7 +4,7 @@ import { approvalCommands as commands } from '../../cli/commands/approval.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { waitForPlan } from '../desired/apply.ts';
-import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
+import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import { tryDocument } from '../edit-document.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { formatUndoChange } from '../history/format-change.ts';

@@ -16,7 +16,7 @@ import { systemCrypto } from '../../base/crypto.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { bypassKind } from '../../member/problems/access-problems.ts';
 import type { Approvals, ChangeBy, EditReceipt, NodeApi, PastChange } from '../../node-api.ts';
-import type { PendingApproval } from '../edit-answers.ts';
+import type { PendingApproval } from '../../answers/edit.ts';
 import { editDocument } from '../edit-document.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { isVisibleChange, valueChange } from '../history/history-changes.ts';

@@ -4,7 +4,7 @@
  */
 import type { Plan, PlanStep, Unplaceable } from '../../../crdt/plan.ts';
 import { withMore } from '../../../crdt/listed.ts';
-import type { PlanAnswer } from '../edit-answers.ts';
+import type { PlanAnswer } from '../../answers/edit.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 
 export function formatStep(step: PlanStep): string {

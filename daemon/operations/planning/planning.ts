@@ -29,7 +29,7 @@ import {
   incompatibleImageWarnings,
   sharedMemoryWarnings,
 } from '../../plan/explain/container-warnings.ts';
-import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
+import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import { editDocument, tryDocument } from '../edit-document.ts';
 import { runningInstances, runningRevisions, withFirstStarts } from '../hosts/live-instances.ts';
 import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';

@@ -13,7 +13,7 @@ import {
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../operation.ts';
-import type { ProjectResources } from './project-answers.ts';
+import type { ProjectResources } from '../../answers/project.ts';
 
 export function projectResources(node: NodeApi): readonly ProjectResources[] {
   return [...node.envView().storage.values()]

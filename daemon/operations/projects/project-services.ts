@@ -16,13 +16,13 @@ import {
 } from '../leases/lease-view.ts';
 import { projectState } from '../../health/services/health-classes.ts';
 import { serviceStates } from '../../health/services/service-states.ts';
-import type { ProjectRow } from './project-answers.ts';
+import type { ProjectRow } from '../../answers/project.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { changeServices, workPuts } from '../services/service-change.ts';
 import { servicesOfProject } from '../services/named-service.ts';
 import { notFound } from '../../base/only-match.ts';
 import { protectionOf } from '../../health/protection/protection.ts';
-import { toObstacles } from '../../health/protection/verdict.ts';
+import { toObstacles } from '../../answers/protection.ts';
 
 export const projectServiceOperations: readonly Operation[] = [
   handle(serviceCommands['project ls'], (context, given) => {

@@ -15,7 +15,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 import { refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../operation.ts';
-import type { ProjectGround } from './project-answers.ts';
+import type { ProjectGround } from '../../answers/project.ts';
 
 export function storesSettings(view: EnvView): boolean {
   return levelOf(view.needs) >= projectSettingsLevel;

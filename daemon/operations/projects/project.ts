@@ -18,7 +18,7 @@ import type { NodeApi } from '../../node-api.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { leaseNameOf, leaseNameOfService } from '../../plan/leases/leases.ts';
 import { soleVoterOf } from '../../plan/leases/sole-voter.ts';
-import type { ProjectGround } from './project-answers.ts';
+import type { ProjectGround } from '../../answers/project.ts';
 import { regularMembers } from '../../exclusive/members.ts';
 import { handle } from '../handle.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';

@@ -1,6 +1,6 @@
 /** Finds services that are waiting for their dependencies (`waitFor`, or `depends_on` in a Compose file). */
 import type { Service } from '../../../crdt/objects.ts';
-import type { WaitingService } from '../desired/apply-answers.ts';
+import type { WaitingService } from '../../answers/apply.ts';
 
 const namedMax = 5;
 

@@ -20,7 +20,7 @@ import { putOf } from '../images/image.ts';
 import { nodeOf, type Operation } from '../operation.ts';
 import { findService } from './named-service.ts';
 import { dataWarningOf } from '../../health/services/rollout-progress.ts';
-import { warningMark } from '../wire.ts';
+import { warningMark } from '../../answers/wire.ts';
 import { changeServices } from './service-change.ts';
 import { asPlanned, restorePreviousPuts } from '../desired/file-edits.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';

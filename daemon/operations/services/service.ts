@@ -9,7 +9,7 @@ import type { Range, Service } from '../../../crdt/objects.ts';
 import { perHostMax, perRoleMax } from '../../../crdt/kinds/count.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { hostNames } from '../../member/host-names.ts';
-import type { ServiceDetails } from './service-answers.ts';
+import type { ServiceDetails } from '../../answers/service.ts';
 import { handle } from '../handle.ts';
 import { memberOf, nodeOf, type Operation } from '../operation.ts';
 import { instanceRows } from '../hosts/host-rows.ts';

@@ -2,7 +2,7 @@
  * Detects container exits that have not appeared in a host's status yet. A busy host can report several seconds late,
  * so `--wait` asks the hosts directly before it reports success.
  */
-import type { InstanceRow } from './service-answers.ts';
+import type { InstanceRow } from '../../answers/service.ts';
 import { askHosts } from '../ask-hosts.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { instanceRows } from '../hosts/host-rows.ts';

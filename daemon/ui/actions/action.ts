@@ -3,9 +3,9 @@
  * undone.
  */
 import { signal } from '@preact/signals';
-import type { PlanAnswer } from '../../operations/edit-answers.ts';
-import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import type { HistoryRow } from '../../operations/history/history-answers.ts';
+import type { PlanAnswer } from '../../answers/edit.ts';
+import type { ChangeAnswer } from '../../answers/rollout.ts';
+import type { HistoryRow } from '../../answers/history.ts';
 import type { Operation, Answer } from '../data/api.ts';
 import type { Params } from '../client/api.ts';
 import type { ObjectDiff } from '../../../crdt/compose/export/definition.ts';

@@ -1,7 +1,7 @@
 /** Executes an action exactly as it was previewed. The host rejects the request if the plan has changed in the meantime. */
 import { ApiError, call, type Hooks } from '../data/api.ts';
 import type { CallOptions } from '../client/api.ts';
-import type { PlanAnswer } from '../../operations/edit-answers.ts';
+import type { PlanAnswer } from '../../answers/edit.ts';
 import {
   planIn,
   type Action,

@@ -1,7 +1,7 @@
 /** The Undo button for a configuration change that can be undone, and the notification that offers it. */
 import { useEffect, useRef } from 'preact/hooks';
 import undo from 'icon:undo-2';
-import type { HistoryRow } from '../../operations/history/history-answers.ts';
+import type { HistoryRow } from '../../answers/history.ts';
 import { useAnswer } from '../data/requests.ts';
 import { Icon } from '../parts/icon.tsx';
 import { isUndoable, type Action, notice, scheduleDismissal } from './action.ts';

@@ -2,8 +2,8 @@
  * Types for activity entries. An entry is a host event, a process exit, or a configuration change with its old and new
  * values.
  */
-import type { HistoryRow } from '../../operations/history/history-answers.ts';
-import type { MomentAnswer, MomentRow } from '../../operations/overview/overview-answers.ts';
+import type { HistoryRow } from '../../answers/history.ts';
+import type { MomentAnswer, MomentRow } from '../../answers/overview.ts';
 import type { Params } from '../client/api.ts';
 
 export interface ActivityEntry extends MomentRow {

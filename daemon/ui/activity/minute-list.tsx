@@ -8,7 +8,7 @@ import { Icon } from '../parts/icon.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
 import { StatusIcon, Warning } from '../parts/status.tsx';
 import { count } from '../../../crdt/listed.ts';
-import type { UnheardHost } from '../../operations/unreachable-host.ts';
+import type { UnheardHost } from '../../answers/unheard-host.ts';
 import { ChangedFields } from '../parts/edits.tsx';
 
 export function MinuteList({ rows }: { readonly rows: readonly ActivityEntry[] }) {

@@ -5,8 +5,8 @@
 import { formatChanges } from '../parts/format-changes.ts';
 import { matches } from '../parts/matches.ts';
 import type { ActivityEntry } from './entry.ts';
-import type { EventRow } from '../../operations/overview/overview-answers.ts';
-import type { HistoryRow } from '../../operations/history/history-answers.ts';
+import type { EventRow } from '../../answers/overview.ts';
+import type { HistoryRow } from '../../answers/history.ts';
 
 export interface MergedEntry {
   readonly row: ActivityEntry;

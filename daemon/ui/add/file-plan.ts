@@ -5,7 +5,7 @@
 import { signal } from '@preact/signals';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
-import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../answers/desired.ts';
 import { ApiError, call } from '../data/api.ts';
 import { applyReviewedPlan, isStale } from '../actions/execute.ts';
 import type { Params } from '../client/api.ts';

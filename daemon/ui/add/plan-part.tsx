@@ -1,7 +1,7 @@
 /** The parts that all forms for adding or editing services share: the plan, and the buttons that compute and apply it. */
 import { composeFieldPath } from '../../compose/field-names.ts';
 import { useEffect, useRef } from 'preact/hooks';
-import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../answers/desired.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { notifyFailure, notice } from '../actions/action.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';

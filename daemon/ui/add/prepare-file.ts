@@ -10,7 +10,7 @@ import { nameOf, type PreparedFile } from './file-plan.ts';
 import { base64 } from '../data/bytes.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';
 import { ClusterError } from '../../base/errors.ts';
-import type { ClientLine } from '../../operations/wire.ts';
+import type { ClientLine } from '../../answers/wire.ts';
 import type { Params } from '../client/api.ts';
 
 export interface UploadedFile {

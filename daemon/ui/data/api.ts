@@ -1,5 +1,5 @@
 /** Calls the public API with the current session, using the same client (`client/api.ts`) that scripts can use. */
-import { readProgress, type CallInputBody } from '../../operations/wire.ts';
+import { readProgress, type CallInputBody } from '../../answers/wire.ts';
 import {
   ApiError,
   makeApi,

@@ -6,7 +6,7 @@ import { effect, signal, computed } from '@preact/signals';
 import { retryUntilSuccess } from './requests.ts';
 import { call } from './api.ts';
 import { session } from './session.ts';
-import type { WhoAnswer } from '../../operations/cluster/cluster-answers.ts';
+import type { WhoAnswer } from '../../answers/cluster.ts';
 import { selectedEnv, selectEnv } from './environment.ts';
 import { route } from '../route.ts';
 import { store } from './store.ts';

@@ -4,7 +4,7 @@
  */
 import { signal } from '@preact/signals';
 import { saveToStorage } from './browser-storage.ts';
-import type { LoginAnswer } from '../../operations/operators/operator-answers.ts';
+import type { LoginAnswer } from '../../answers/operator.ts';
 
 export interface Session extends Required<LoginAnswer> {
   /** Set if the person has no passphrase here, and so cannot approve. */

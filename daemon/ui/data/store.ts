@@ -3,8 +3,8 @@
  * lists.
  */
 import { batch } from '@preact/signals';
-import type { LiveCluster, LiveMessage, LiveRows, Topic } from '../../live/topics.ts';
-import type { Finding } from '../../health/findings/finding.ts';
+import type { LiveCluster, LiveMessage, LiveRows, Topic } from '../../answers/live.ts';
+import type { Finding } from '../../answers/finding.ts';
 import { Table } from './table.ts';
 
 type Tables = { readonly [T in Topic]: Table<LiveRows[T]> };

@@ -1,5 +1,5 @@
 /** Groups the other hosts of the cluster by environment. */
-import type { LiveCluster } from '../../live/topics.ts';
+import type { LiveCluster } from '../../answers/live.ts';
 
 type Peer = LiveCluster['peers'][number];
 type Known = Pick<LiveCluster, 'env' | 'peers'>;

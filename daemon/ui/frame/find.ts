@@ -1,5 +1,5 @@
 /** The search behind the command palette. It finds views, services, hosts, and actions such as 'restart site'. */
-import type { LiveHost, LiveService } from '../../live/topics.ts';
+import type { LiveHost, LiveService } from '../../answers/live.ts';
 import type { Action } from '../actions/action.ts';
 import { drain, undrain } from '../actions/host-actions.ts';
 import type { Page } from '../plugin-page.ts';

@@ -6,7 +6,7 @@
 import { batch, signal } from '@preact/signals';
 import { nextTimestamp, msOf, sourceKey, type LogRow, type Page } from './rows.ts';
 import { LogWindow, rowsMax, type Block } from './window.ts';
-import type { FailedLog } from '../../operations/wire.ts';
+import type { FailedLog } from '../../answers/wire.ts';
 
 export interface LogSpan {
   /** The bounds of the time span as exact timestamps. Both are exclusive. */

@@ -2,7 +2,7 @@
  * Helpers for log rows, which are either output lines or container exit markers. Each row has an exact timestamp that
  * sorts correctly as a string.
  */
-import type { OutputEnd, OutputText } from '../../operations/wire.ts';
+import type { OutputEnd, OutputText } from '../../answers/wire.ts';
 
 export type LogRow = OutputText | OutputEnd;
 

@@ -3,7 +3,7 @@
  * every change.
  */
 import { count } from '../../../crdt/listed.ts';
-import type { HistoryRow } from '../../operations/history/history-answers.ts';
+import type { HistoryRow } from '../../answers/history.ts';
 import { Undo } from '../actions/undo.tsx';
 import { useAnswer, type Answered } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';

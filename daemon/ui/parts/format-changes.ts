@@ -2,7 +2,7 @@
  * Formats the fields of a configuration change for display. A newly created object gets one line rather than one per
  * field.
  */
-import type { HistoryChange } from '../../operations/history/history-answers.ts';
+import type { HistoryChange } from '../../answers/history.ts';
 import { formatAction, fieldName, inFileSyntax } from '../../operations/history/format-change.ts';
 import { formatValue } from './format.ts';
 

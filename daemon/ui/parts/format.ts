@@ -2,7 +2,7 @@
 import { untracked } from '@preact/signals';
 import { afterName } from '../../../crdt/reason.ts';
 import { store } from '../data/store.ts';
-import type { OperatorRow } from '../../operations/operators/operator-answers.ts';
+import type { OperatorRow } from '../../answers/operator.ts';
 
 /** Formats a duration, such as '14 s', '2 min', '3 h' or '5 days'. */
 export function duration(ms: number): string {

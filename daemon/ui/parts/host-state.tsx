@@ -1,5 +1,5 @@
 /** The status badge of a host. For an offline host, it also shows when the host was last seen. */
-import type { LiveHost } from '../../live/topics.ts';
+import type { LiveHost } from '../../answers/live.ts';
 import { Badge } from './status.tsx';
 import { statusLabel, toneOfHost } from './tone.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';

@@ -1,6 +1,6 @@
 /** Shows whether a majority of the hosts that vote on leases is reachable, and what would happen if another one failed. */
 import { count } from '../../../crdt/listed.ts';
-import type { LiveCluster } from '../../live/topics.ts';
+import type { LiveCluster } from '../../answers/live.ts';
 import { Badge, Reason } from './status.tsx';
 import { sentence } from './format.ts';
 

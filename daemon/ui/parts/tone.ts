@@ -2,10 +2,10 @@
  * Maps states to labels and to display styles, called tones. Each tone has both a color and an icon shape, so that no
  * state is shown by color alone.
  */
-import type { HostState } from '../../operations/hosts/host-answers.ts';
-import type { ServiceRow, WorkState } from '../../operations/services/service-answers.ts';
+import type { HostState } from '../../answers/host.ts';
+import type { ServiceRow, WorkState } from '../../answers/service.ts';
 import { capitalize } from './format.ts';
-import type { MapTone } from '../../map/response.ts';
+import type { MapTone } from '../../answers/map.ts';
 import { hostTones, workTones } from '../../map/status-text.ts';
 
 /**

@@ -8,7 +8,7 @@ import {
   type Usage,
 } from '../../load/usage.ts';
 import { recentUsage } from '../../load/recent-usage.ts';
-import type { UsageHistory } from '../../operations/hosts/load-answers.ts';
+import type { UsageHistory } from '../../answers/load.ts';
 import { nowMs } from '../data/clock.ts';
 import { useAnswer, usePolled } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';

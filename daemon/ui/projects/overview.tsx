@@ -6,7 +6,7 @@ import { findingColumns, FindingRow } from '../views/finding-row.tsx';
 import { usePolled } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';
 import { listed } from '../../../crdt/listed.ts';
-import type { Protection } from '../../health/protection/verdict.ts';
+import type { Protection } from '../../answers/protection.ts';
 import { Problem, Badge, Paragraphs } from '../parts/status.tsx';
 
 export function ProjectOverview(summary: Summary) {

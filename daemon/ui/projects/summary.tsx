@@ -1,8 +1,8 @@
 /** The state and the addresses of a project, for its page and its row in the list. */
 import type { Answer } from '../data/api.ts';
 import { type Loaded, usePolled } from '../data/requests.ts';
-import type { LiveService } from '../../live/topics.ts';
-import type { Finding } from '../../health/findings/finding.ts';
+import type { LiveService } from '../../answers/live.ts';
+import type { Finding } from '../../answers/finding.ts';
 import { store } from '../data/store.ts';
 import { Badge } from '../parts/status.tsx';
 import { projectState } from '../../health/services/health-classes.ts';

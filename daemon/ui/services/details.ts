@@ -1,8 +1,8 @@
 /** Loads the details of the displayed service that are not included in the live updates. */
 import type { ReadonlySignal } from '@preact/signals';
 import type { Service } from '../../../crdt/objects.ts';
-import type { LiveService } from '../../live/topics.ts';
-import type { ServiceDetails } from '../../operations/services/service-answers.ts';
+import type { LiveService } from '../../answers/live.ts';
+import type { ServiceDetails } from '../../answers/service.ts';
 import { useAnswer } from '../data/requests.ts';
 
 export interface Details extends ServiceDetails {

@@ -1,5 +1,5 @@
 /** Filters the service list. All filters are stored in the URL, so that a filtered list can be shared. */
-import type { LiveService } from '../../live/topics.ts';
+import type { LiveService } from '../../answers/live.ts';
 import { matches } from '../parts/matches.ts';
 import { hasProblem, projectName, projectOf } from './list-order.ts';
 

@@ -3,7 +3,7 @@
  * open, so that a click never lands on the wrong service. Instead, the list shows how many rows are out of order.
  */
 import { count } from '../../../crdt/listed.ts';
-import type { LiveService } from '../../live/topics.ts';
+import type { LiveService } from '../../answers/live.ts';
 import { toneOfWork, type Tone } from '../parts/tone.ts';
 
 export interface Group {

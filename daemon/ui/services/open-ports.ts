@@ -1,8 +1,8 @@
 /** Determines which ports of a service can be opened in a browser. */
 import { bracketed, isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import type { LiveHost } from '../../live/topics.ts';
-import type { ServiceDetails } from '../../operations/services/service-answers.ts';
+import type { LiveHost } from '../../answers/live.ts';
+import type { ServiceDetails } from '../../answers/service.ts';
 
 type Port = ServiceDetails['ports'][number];
 

@@ -2,7 +2,7 @@
  * Shows a service's rollout: the old and new versions, the status of each instance, why it is blocked, and a rollback
  * button.
  */
-import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
+import type { ChangeAnswer } from '../../answers/rollout.ts';
 import { ActionButton } from '../parts/buttons.tsx';
 import { Badge, StatusIcon, MessageText, Reason } from '../parts/status.tsx';
 import { sentence } from '../parts/format.ts';

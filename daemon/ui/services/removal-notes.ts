@@ -1,7 +1,7 @@
 /** Describes what is deleted and what is kept when a service or project is removed. */
 import { firstOf } from '../../../crdt/listed.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import type { VolumeRow } from '../../operations/images/image-answers.ts';
+import type { VolumeRow } from '../../answers/image.ts';
 import type { StorageRow } from '../client/api-types.ts';
 import { projectOf } from './list-order.ts';
 

@@ -1,5 +1,5 @@
 /** Formats the progress of a rollout for the web UI, which offers buttons where the CLI suggests commands. */
-import type { ChangeAnswer, ChangedSlot } from '../../operations/services/rollout-answers.ts';
+import type { ChangeAnswer, ChangedSlot } from '../../answers/rollout.ts';
 import { capitalize } from '../parts/format.ts';
 import type { Tone } from '../parts/tone.ts';
 

@@ -1,5 +1,5 @@
 /** Formats job runs for display, like `trellis job history`. */
-import type { JobRow, RunRow } from '../../operations/jobs/job-answers.ts';
+import type { JobRow, RunRow } from '../../answers/job.ts';
 import { capitalize } from '../parts/format.ts';
 import type { Tone } from '../parts/tone.ts';
 

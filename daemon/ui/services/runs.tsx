@@ -1,6 +1,6 @@
 /** Shows a job's next scheduled run, its run history and a button that runs it now. */
-import type { JobHistory, RunRow } from '../../operations/jobs/job-answers.ts';
-import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
+import type { JobHistory, RunRow } from '../../answers/job.ts';
+import { formatSkipped } from '../../answers/skipped-runs.ts';
 import { usePolled } from '../data/requests.ts';
 import { duration } from '../parts/format.ts';
 import { Clock } from '../parts/age.tsx';

@@ -1,5 +1,5 @@
 /** The service and project actions that the web UI offers. */
-import type { RunRow } from '../../operations/jobs/job-answers.ts';
+import type { RunRow } from '../../answers/job.ts';
 import type { Action, ActionLabels } from '../actions/action.ts';
 import { capitalize } from '../parts/format.ts';
 import { describeImmediateRollout } from './rollout-format.ts';

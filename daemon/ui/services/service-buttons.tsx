@@ -2,7 +2,7 @@
 import externalLink from 'icon:external-link';
 import { useSignal } from '@preact/signals';
 import { count } from '../../../crdt/listed.ts';
-import type { LiveService } from '../../live/topics.ts';
+import type { LiveService } from '../../answers/live.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
 import { bound, ActionForm } from '../parts/forms.tsx';

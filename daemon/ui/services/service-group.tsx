@@ -1,7 +1,7 @@
 /** One collapsible project in the service list. The browser remembers which projects are collapsed. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import type { LiveService } from '../../live/topics.ts';
+import type { LiveService } from '../../answers/live.ts';
 import { missingPermission, hasPermission } from '../data/permissions.ts';
 import { store, cluster } from '../data/store.ts';
 import { Badge, WorkBadge, StatusIcon, Reason } from '../parts/status.tsx';

@@ -1,5 +1,5 @@
 /** Formats short status summaries for one service and for a list of services. */
-import type { LiveService } from '../../live/topics.ts';
+import type { LiveService } from '../../answers/live.ts';
 import { runText } from '../../health/services/health-classes.ts';
 import { rolloutSummary } from './rollout-format.ts';
 

@@ -2,7 +2,7 @@
  * Sends terminal input to a running call, one request at a time and in order. A request whose response is lost is
  * resent with the same sequence number, so the host applies it only once.
  */
-import type { CallInputBody, ClientLine } from '../../operations/wire.ts';
+import type { CallInputBody, ClientLine } from '../../answers/wire.ts';
 import { base64 } from '../data/bytes.ts';
 
 /** Maximum input per request, which keeps each request below the API's limit of 128 KiB. */

@@ -4,8 +4,8 @@
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { PlanAnswer, PendingApproval as Pending } from '../../operations/edit-answers.ts';
-import type { ConflictRow } from '../../operations/history/history-answers.ts';
+import type { PlanAnswer, PendingApproval as Pending } from '../../answers/edit.ts';
+import type { ConflictRow } from '../../answers/history.ts';
 import { ActionButton, OperatorButton, Button } from '../parts/buttons.tsx';
 import type { Action } from '../actions/action.ts';
 import { remedyFor } from '../actions/recommended.ts';

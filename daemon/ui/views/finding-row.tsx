@@ -1,5 +1,5 @@
 /** One row of the "Needs attention" table: a problem, its age, the last log line and the suggested fix. */
-import type { Finding } from '../../health/findings/finding.ts';
+import type { Finding } from '../../answers/finding.ts';
 import { call } from '../data/api.ts';
 import { useLoaded, useRequest } from '../data/requests.ts';
 import { store } from '../data/store.ts';

@@ -1,8 +1,8 @@
 /** The page of one host, with its details, instances and actions. For an offline host, it shows the last reported state. */
 import { useSignal } from '@preact/signals';
 import { count } from '../../../crdt/listed.ts';
-import type { LiveDrain, LiveHost } from '../../live/topics.ts';
-import type { InstanceRow } from '../../operations/services/service-answers.ts';
+import type { LiveDrain, LiveHost } from '../../answers/live.ts';
+import type { InstanceRow } from '../../answers/service.ts';
 import { ActionButton, OperatorButton, Button } from '../parts/buttons.tsx';
 import { confirmAction, type Action } from '../actions/action.ts';
 import {
@@ -29,7 +29,7 @@ import { UsageGraphs } from '../parts/load.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
 import { isDrained, statusLabel } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
-import type { HostNote } from '../../operations/hosts/host-answers.ts';
+import type { HostNote } from '../../answers/host.ts';
 import type { Params } from '../client/api.ts';
 import { NameLink } from '../parts/links.tsx';
 

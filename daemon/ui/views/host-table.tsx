@@ -1,7 +1,7 @@
 /** The table of hosts with their status and resource usage, which the overview and the host list share. */
 import { count } from '../../../crdt/listed.ts';
-import type { LiveHost } from '../../live/topics.ts';
-import type { LoadSeries, HostLoadAnswer } from '../../operations/hosts/load-answers.ts';
+import type { LiveHost } from '../../answers/live.ts';
+import type { LoadSeries, HostLoadAnswer } from '../../answers/load.ts';
 import { sleep, useAbortable } from '../data/requests.ts';
 import { ApiError, call } from '../data/api.ts';
 import { size } from '../parts/format.ts';

@@ -1,4 +1,4 @@
-import type { LiveHost } from '../../live/topics.ts';
+import type { LiveHost } from '../../answers/live.ts';
 import { store } from '../data/store.ts';
 import { Filter, filtered } from '../parts/filters.tsx';
 import { statusLabel } from '../parts/tone.ts';

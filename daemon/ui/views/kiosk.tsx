@@ -3,7 +3,7 @@
  * screen, without scrolling.
  */
 import type { ComponentChildren } from 'preact';
-import type { LiveService } from '../../live/topics.ts';
+import type { LiveService } from '../../answers/live.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../parts/format.ts';
 import { hasEnded } from '../data/session.ts';

@@ -2,8 +2,8 @@
  * The Leases page. For each exclusive service (one that may run on only one host at a time), it shows which host holds
  * the lease to run it, the failover order and the quorum status.
  */
-import type { LiveRows } from '../../live/topics.ts';
-import type { CandidateRow, LeaseHistoryRow } from '../../operations/leases/lease-answers.ts';
+import type { LiveRows } from '../../answers/live.ts';
+import type { CandidateRow, LeaseHistoryRow } from '../../answers/lease.ts';
 import type { Action } from '../actions/action.ts';
 import { useAnswer } from '../data/requests.ts';
 import { nowMs } from '../data/clock.ts';

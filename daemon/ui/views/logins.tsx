@@ -3,7 +3,7 @@ import { Card, Table } from '../parts/page.tsx';
 import { useEditableList } from '../data/requests.ts';
 import { call } from '../data/api.ts';
 import { Problem } from '../parts/status.tsx';
-import type { LoginRow } from '../../operations/operators/operator-answers.ts';
+import type { LoginRow } from '../../answers/operator.ts';
 import { session } from '../data/session.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { duration } from '../parts/format.ts';

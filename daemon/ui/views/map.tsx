@@ -1,6 +1,6 @@
 /** The cluster map. Its layout is stable, so an offline host keeps its position. Selecting a box shows its connections. */
 import { computed } from '@preact/signals';
-import type { MapAnswer, MapBox } from '../../map/response.ts';
+import type { MapAnswer, MapBox } from '../../answers/map.ts';
 import { boxShapes, headerShapes, laneShapes } from '../../map/scene.ts';
 import { selectionOf } from '../../map/selection.ts';
 import { fittedLength, type Shape } from '../../map/shapes.ts';

@@ -1,6 +1,6 @@
 /** The account page, with the sessions on all hosts, wall displays and browser preferences. */
 import { useSignal } from '@preact/signals';
-import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster-answers.ts';
+import type { DisplayAnswer, DisplayRow } from '../../answers/cluster.ts';
 import { ApiError, call } from '../data/api.ts';
 import { selectedEnv } from '../data/environment.ts';
 import { nowMs } from '../data/clock.ts';

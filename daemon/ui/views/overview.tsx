@@ -3,7 +3,7 @@
  * activity.
  */
 import { useSignal } from '@preact/signals';
-import type { Finding } from '../../health/findings/finding.ts';
+import type { Finding } from '../../answers/finding.ts';
 import { keyOf, type ActivityEntry } from '../activity/entry.ts';
 import { recentActivity } from '../activity/minutes.ts';
 import { cluster, store } from '../data/store.ts';

@@ -1,6 +1,6 @@
 /** The part of the account page that sets up the second factor, and lets admins require or reset it. */
 import { useSignal } from '@preact/signals';
-import type { TotpSetup, TotpStatus } from '../../operations/operators/operator-answers.ts';
+import type { TotpSetup, TotpStatus } from '../../answers/operator.ts';
 import { call } from '../data/api.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { useEditableList } from '../data/requests.ts';

@@ -1,7 +1,7 @@
 /** The page of one service, with its status, actions, instances and logs. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { InstanceRow } from '../../operations/services/service-answers.ts';
+import type { InstanceRow } from '../../answers/service.ts';
 import { useInstancesOf } from '../data/live.ts';
 import { store } from '../data/store.ts';
 import { Age, ago } from '../parts/age.tsx';

@@ -6,7 +6,7 @@ import { waitMsMax } from '../../../daemon/cli/flags.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { warningMark } from '../../../daemon/operations/wire.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 import { randomToken } from '../../../daemon/sdk/codes.ts';
 import { editDocument } from '../../../daemon/sdk/edits.ts';
 import {

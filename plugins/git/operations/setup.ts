@@ -6,7 +6,7 @@ import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import { invalid, refuse } from '../../../daemon/base/errors.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { warningMark } from '../../../daemon/operations/wire.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 import { randomToken } from '../../../daemon/sdk/codes.ts';
 import { assertRole, editDocument, tryDocument } from '../../../daemon/sdk/edits.ts';
 import {

@@ -6,7 +6,7 @@ import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { HostTools, ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { warningMark } from '../../../daemon/operations/wire.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
 import {

@@ -10,7 +10,7 @@ import { entryPut, type Offer } from '../model/records.ts';
 import { authorsOf } from './past-writes.ts';
 import { rolloutFields } from './states.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { warningMark } from '../../../daemon/operations/wire.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 
 export function refuseTakenName(node: NodeApi, name: string, todo = 'choose a new name'): void {

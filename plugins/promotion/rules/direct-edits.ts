@@ -4,7 +4,7 @@ import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError, refuse, invalid } from '../../../daemon/base/errors.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/sdk/edits.ts';
-import { warningMark } from '../../../daemon/operations/wire.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 import { previousName } from '../chain.ts';
 import {
   difference,

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { askForConfirmation, callOperation, progressHooks, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 import { asClusterError, ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import { warningMark } from '../../../daemon/operations/wire.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 import type { UpgradeStatus } from '../answers.ts';
 import { observeMsDefault, stallMsDefault } from '../limits.ts';
 import { statusView } from './views.ts';

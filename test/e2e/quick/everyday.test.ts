@@ -3,10 +3,7 @@
  * inspected, scaled, restarted and moved.
  */
 import { beforeAll, expect, it } from 'vitest';
-import type {
-  InstanceRow,
-  ServiceDetails,
-} from '../../../daemon/operations/services/service-answers.ts';
+import type { InstanceRow, ServiceDetails } from '../../../daemon/answers/service.ts';
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';
 import { webImage } from '../../testbed/image.ts';

@@ -3,7 +3,7 @@
  * never runs twice. The host then boots without reaching any peer, runs from its own disk, and rejoins the cluster.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { ServiceDetails } from '../../../daemon/operations/services/service-answers.ts';
+import type { ServiceDetails } from '../../../daemon/answers/service.ts';
 import type { StorageRow } from '../../../plugins/storage/operations/storage-answers.ts';
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';

@@ -3,11 +3,8 @@
  * removed.
  */
 import { beforeAll, expect, it } from 'vitest';
-import type {
-  LoginsAnswer,
-  OperatorRow,
-} from '../../../daemon/operations/operators/operator-answers.ts';
-import type { RevertAnswer } from '../../../daemon/operations/history/history-answers.ts';
+import type { LoginsAnswer, OperatorRow } from '../../../daemon/answers/operator.ts';
+import type { RevertAnswer } from '../../../daemon/answers/history.ts';
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';
 import { sharedCluster } from '../../testbed/shared-cluster.ts';

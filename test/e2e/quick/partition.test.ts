@@ -4,8 +4,8 @@
  * value.
  */
 import { beforeAll, expect, it } from 'vitest';
-import type { ConflictRow } from '../../../daemon/operations/history/history-answers.ts';
-import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
+import type { ConflictRow } from '../../../daemon/answers/history.ts';
+import type { HostRow } from '../../../daemon/answers/host.ts';
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';
 import { counterImage, counterService, Tenures } from '../../testbed/counter.ts';

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { repoDir, type HostProcess } from '../../../bootstrap/local-cluster/local-host.ts';
 import { makeClient } from '../../../daemon/cli/client.ts';
-import type { StatusAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
+import type { StatusAnswer } from '../../../daemon/answers/overview.ts';
 import { eventually } from '../../await.ts';
 import { Testbed } from '../../testbed/testbed.ts';
 import { tourLines } from '../../testbed/tour.ts';

@@ -1,6 +1,6 @@
 /** Damages one state file in a new cluster with data, secrets and backups, and observes the host after a reboot. */
 import { basename, dirname } from 'node:path';
-import type { Finding } from '../../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../../daemon/answers/finding.ts';
 import type { VaultAnswer } from '../../../plugins/secrets/operations/answers.ts';
 import { deploy } from '../../explorer/explore.ts';
 import { outputOf, passphrasePath } from '../../explorer/operator.ts';

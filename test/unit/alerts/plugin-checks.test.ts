@@ -1,7 +1,7 @@
 /** A check that a plugin declares appears in `status`, `findings`, `alert ls` and `doctor` with no further code. */
 import { expect, onTestFinished, test } from 'vitest';
 import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
-import type { DoctorAnswer } from '../../../daemon/health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../../daemon/answers/doctor.ts';
 import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { Check, OperationHooks } from '../../../daemon/operations/operation-hooks.ts';

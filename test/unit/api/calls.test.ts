@@ -7,7 +7,7 @@ import { CallInput } from '../../../daemon/api/call-input.ts';
 import { makeClient } from '../../../daemon/cli/client.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import type { ClientLine } from '../../../daemon/operations/wire.ts';
+import type { ClientLine } from '../../../daemon/answers/wire.ts';
 import { eventually } from '../../await.ts';
 import { ManualClock, settled } from '../reconcile/manual-clock.ts';
 import { newCluster, passphrase } from '../trust/cluster.ts';

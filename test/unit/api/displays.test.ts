@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { z } from 'zod';
 import { silentLog } from '../../../daemon/base/logger.ts';
-import type { DisplayAnswer } from '../../../daemon/operations/cluster/cluster-answers.ts';
+import type { DisplayAnswer } from '../../../daemon/answers/cluster.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
 import { Displays } from '../../../daemon/trust/displays.ts';
 import { newCluster, passphrase } from '../trust/cluster.ts';

@@ -1,10 +1,7 @@
 /** Tests login links for the web UI: what they grant, how often they work, and which logouts revoke them. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { SessionId } from '../../../crdt/ids.ts';
-import type {
-  LoginAnswer,
-  LoginLinkAnswer,
-} from '../../../daemon/operations/operators/operator-answers.ts';
+import type { LoginAnswer, LoginLinkAnswer } from '../../../daemon/answers/operator.ts';
 import { LoginLinks } from '../../../daemon/trust/login-links.ts';
 import { reachableAt } from '../../../daemon/net/local-addresses.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { makeClient } from '../../../daemon/cli/client.ts';
-import type { ServerLine } from '../../../daemon/operations/wire.ts';
+import type { ServerLine } from '../../../daemon/answers/wire.ts';
 
 async function daemon(
   answer: (request: IncomingMessage, response: ServerResponse) => void,

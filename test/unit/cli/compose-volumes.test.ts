@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
-import type { ProjectGround } from '../../../daemon/operations/projects/project-answers.ts';
+import type { ProjectGround } from '../../../daemon/answers/project.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
 

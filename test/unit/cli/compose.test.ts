@@ -15,7 +15,7 @@ import { parseArgs } from '../../../daemon/cli/args.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type { ProjectGround } from '../../../daemon/operations/projects/project-answers.ts';
+import type { ProjectGround } from '../../../daemon/answers/project.ts';
 import type { Params } from '../../../daemon/cli/client.ts';
 import { fakeClient } from './fake-client.ts';
 import type { Answer } from './fake-client.ts';

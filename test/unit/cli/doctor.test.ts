@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import type { DoctorAnswer } from '../../../daemon/health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../../daemon/answers/doctor.ts';
 import { installCommand } from '../../../daemon/system/packages.ts';
 
 const command = path.resolve(import.meta.dirname, '../../../daemon/cli/main.ts');

@@ -1,7 +1,7 @@
 /** Tests the output and prompts of `trellis history` and `history undo`. */
 import { expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
-import type { HistoryRow, UndoAnswer } from '../../../daemon/operations/history/history-answers.ts';
+import type { HistoryRow, UndoAnswer } from '../../../daemon/answers/history.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { table } from '../../../daemon/cli/layout.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { instanceTable, shortPorts } from '../../../daemon/cli/views/parts.ts';
-import type { InstanceRow } from '../../../daemon/operations/services/service-answers.ts';
+import type { InstanceRow } from '../../../daemon/answers/service.ts';
 
 const on = (columns: number) => ({ ...makeStyle(true), columns });
 const linesOf = (text: string) => stripVTControlCharacters(text).trimEnd().split('\n');

@@ -1,10 +1,7 @@
 import { expect, test } from 'vitest';
 import { runCli } from '../../../daemon/cli/run.ts';
-import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
-import type {
-  LeaseDetails,
-  QuorumAnswer,
-} from '../../../daemon/operations/leases/lease-answers.ts';
+import type { EnvDetails } from '../../../daemon/answers/env.ts';
+import type { LeaseDetails, QuorumAnswer } from '../../../daemon/answers/lease.ts';
 import { fakeClient } from './fake-client.ts';
 import type { Answer } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';

@@ -4,7 +4,7 @@ import { Interrupted } from '../../../daemon/cli/interrupted.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import type { CallControl } from '../../../daemon/operations/bus.ts';
 import { yieldToEventLoop } from '../../../daemon/operations/yielding.ts';
-import type { ServerLine } from '../../../daemon/operations/wire.ts';
+import type { ServerLine } from '../../../daemon/answers/wire.ts';
 import type { PageWorld } from '../../page/world.ts';
 import { fakeTerminal } from './terminal.ts';
 

@@ -4,7 +4,7 @@ import { hex, type NodeId } from '../../../crdt/ids.ts';
 import { keyPairFromSeed } from '../../../daemon/base/crypto.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
-import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
+import type { HostRow } from '../../../daemon/answers/host.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { HostContext } from '../../../daemon/process/plugin.ts';

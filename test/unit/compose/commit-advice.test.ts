@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { firstHost, leftoverVolumesError } from '../../../daemon/compose/first-host.ts';
 import { choosePinnedHost } from '../../../daemon/compose/pinned-host.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
-import type { ProjectGround } from '../../../daemon/operations/projects/project-answers.ts';
+import type { ProjectGround } from '../../../daemon/answers/project.ts';
 
 type Host = ProjectGround['hosts'][number];
 

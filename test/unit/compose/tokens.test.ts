@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { replacePasswords } from '../../../crdt/compose/secrets/guess.ts';
 import type { ComposeProject } from '../../../crdt/compose/read.ts';
 import { secretNotes } from '../../../daemon/compose/project-secrets.ts';
-import type { ProjectGround } from '../../../daemon/operations/projects/project-answers.ts';
+import type { ProjectGround } from '../../../daemon/answers/project.ts';
 import { read } from './project.ts';
 
 const filler = (length: number): string => 'aB3dE6gH9'.repeat(20).slice(0, length);

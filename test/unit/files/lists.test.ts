@@ -1,6 +1,6 @@
 /** Tests the lists of instances and hosts in templates against a simulated cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import { PageWorld } from '../../page/world.ts';
 
 const loop = (list: string): string =>

@@ -5,7 +5,7 @@ import type { OperationHooks } from '../../../daemon/operations/operation-hooks.
 import { operationHookOwners, operationHooks } from '../../../plugins/generated/hooks.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
-import type { Finding } from '../../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../../daemon/answers/finding.ts';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { instancesIn, snapshotOf } from '../../../daemon/live/snapshot.ts';
-import type { LiveMessage } from '../../../daemon/live/topics.ts';
+import type { LiveMessage } from '../../../daemon/answers/live.ts';
 import { instanceRows } from '../../../daemon/operations/hosts/host-rows.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { liveOperations } from '../../../daemon/operations/overview/live.ts';

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { statusReport } from '../../../daemon/cli/views/monitoring.ts';
 import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
-import type { Finding } from '../../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../../daemon/answers/finding.ts';
 import { statusIn } from '../../../daemon/health/status.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import { watchedServices } from '../../../daemon/health/alerts/service-problems.ts';

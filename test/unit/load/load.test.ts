@@ -9,10 +9,7 @@ import { ContainerUsages, type ContainerUsage } from '../../../daemon/load/conta
 import { readHostUsage, ticksIn } from '../../../daemon/load/host-usage.ts';
 import { LoadHistory, type RunningInstance } from '../../../daemon/load/load-history.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
-import type {
-  HostLoadAnswer,
-  ServiceLoadAnswer,
-} from '../../../daemon/operations/hosts/load-answers.ts';
+import type { HostLoadAnswer, ServiceLoadAnswer } from '../../../daemon/answers/load.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { loadOperations } from '../../../daemon/operations/hosts/load.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';

@@ -1,7 +1,7 @@
 /** Tests how the samples of the last hour are combined with the records. */
 import { expect, test } from 'vitest';
 import { recentUsage } from '../../../daemon/load/recent-usage.ts';
-import type { LoadSeries } from '../../../daemon/operations/hosts/load-answers.ts';
+import type { LoadSeries } from '../../../daemon/answers/load.ts';
 
 const records = {
   start: new Date(0).toISOString(),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { MapAnswer } from '../../../daemon/map/response.ts';
+import type { MapAnswer } from '../../../daemon/answers/map.ts';
 import { layoutMap, mapPages } from '../../../daemon/map/layout.ts';
 import { formats } from '../../../daemon/map/pdf.ts';
 import { clusterOf, dead, hostOf, knownOf, oddCluster, oddNames, serviceOf } from './clusters.ts';

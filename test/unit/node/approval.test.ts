@@ -5,7 +5,7 @@ import { hex, type Hash } from '../../../crdt/ids.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { seal } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../../daemon/base/crypto.ts';
-import type { EditAnswer, PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer, PlanAnswer } from '../../../daemon/answers/edit.ts';
 import { makePlan } from '../../../daemon/operations/planning/planning.ts';
 import { approve, ben, request, siteFile, turnOn, twoOperatorWorld } from '../../page/approving.ts';
 import { PageWorld } from '../../page/world.ts';

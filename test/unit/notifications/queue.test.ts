@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Finding } from '../../../daemon/health/findings/finding.ts';
+import type { Finding } from '../../../daemon/answers/finding.ts';
 import { ChannelQueue, type Item } from '../../../plugins/notifications/queue.ts';
 
 test('each failover that loses writes is reported once', () => {

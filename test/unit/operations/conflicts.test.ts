@@ -1,6 +1,6 @@
 /** Tests conflicts from scaling one service on both sides of a partition, where min and max are treated as one value. */
 import { beforeEach, expect, test } from 'vitest';
-import type { ConflictRow } from '../../../daemon/operations/history/history-answers.ts';
+import type { ConflictRow } from '../../../daemon/answers/history.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';

@@ -2,9 +2,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { applyOperations, presentPlan } from '../../../daemon/operations/desired/apply.ts';
-import type { EditAnswer, PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer, PlanAnswer } from '../../../daemon/answers/edit.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
-import type { DrainAnswer } from '../../../daemon/operations/hosts/host-answers.ts';
+import type { DrainAnswer } from '../../../daemon/answers/host.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { moveFindings } from '../../../daemon/health/findings/moves.ts';
 import { situationOf } from '../../../daemon/health/situation.ts';

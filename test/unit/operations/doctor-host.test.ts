@@ -8,7 +8,7 @@ import {
   isSelinuxEnforcing,
   selinuxCheck,
 } from '../../../daemon/health/doctor/doctor-host.ts';
-import type { DoctorAnswer } from '../../../daemon/health/doctor/doctor-answers.ts';
+import type { DoctorAnswer } from '../../../daemon/answers/doctor.ts';
 import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
 import { clusterOperations } from '../../../daemon/operations/cluster/cluster.ts';
 import type { InviteDeps } from '../../../daemon/operations/cluster/invite.ts';

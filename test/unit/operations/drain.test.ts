@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
-import type { DrainAnswer } from '../../../daemon/operations/hosts/host-answers.ts';
+import type { DrainAnswer } from '../../../daemon/answers/host.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
-import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { PlanAnswer } from '../../../daemon/answers/edit.ts';
 import { adviceOperations } from '../../../daemon/operations/planning/advice.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
-import type { CheckRow, DoctorAnswer } from '../../../daemon/health/doctor/doctor-answers.ts';
+import type { CheckRow, DoctorAnswer } from '../../../daemon/answers/doctor.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
-import type { EnvDetails, EnvRow } from '../../../daemon/operations/environments/env-answers.ts';
+import type { EnvDetails, EnvRow } from '../../../daemon/answers/env.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { statusOf } from '../../../daemon/health/status.ts';

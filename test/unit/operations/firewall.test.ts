@@ -1,6 +1,6 @@
 /** Tests the writes, validation and output of `env set firewall`, `firewall allow` and `firewall close`. */
 import { expect, test } from 'vitest';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import type { FirewallAnswer } from '../../../plugins/firewall/host/report-types.ts';
 import { firewallOperations } from '../../../plugins/firewall/operations/firewall.ts';

@@ -8,12 +8,8 @@ import { seal } from '../../../crdt/records.ts';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type {
-  ConflictRow,
-  HistoryRow,
-  UndoAnswer,
-} from '../../../daemon/operations/history/history-answers.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { ConflictRow, HistoryRow, UndoAnswer } from '../../../daemon/answers/history.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { yieldToEventLoop } from '../../../daemon/operations/yielding.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import type { HostRow, RoleRow } from '../../../daemon/operations/hosts/host-answers.ts';
-import type { InstanceRow } from '../../../daemon/operations/services/service-answers.ts';
-import type { StatusAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
+import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import type { HostRow, RoleRow } from '../../../daemon/answers/host.ts';
+import type { InstanceRow } from '../../../daemon/answers/service.ts';
+import type { StatusAnswer } from '../../../daemon/answers/overview.ts';
 import { unknownRoles } from '../../../daemon/operations/cluster/invite.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
-import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { namesOperations } from '../../../plugins/names/daemon.ts';
 import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';

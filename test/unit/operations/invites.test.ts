@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { hex } from '../../../crdt/ids.ts';
 import type { Hash, NodeId } from '../../../crdt/ids.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
-import type { InviteWatchAnswer } from '../../../daemon/operations/cluster/invite-answers.ts';
+import type { InviteWatchAnswer } from '../../../daemon/answers/invite.ts';
 import { inviteOperations } from '../../../daemon/operations/cluster/invite.ts';
 import type { Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { progressTopic } from '../../../daemon/trust/join-progress.ts';

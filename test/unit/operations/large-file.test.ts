@@ -3,10 +3,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import type {
-  ApplyAnswer,
-  DiffAnswer,
-} from '../../../daemon/operations/desired/desired-answers.ts';
+import type { ApplyAnswer, DiffAnswer } from '../../../daemon/answers/desired.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import { splitIntoParts, putsPerPiece } from '../../../daemon/operations/edit-document.ts';

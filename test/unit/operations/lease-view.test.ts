@@ -2,15 +2,11 @@ import { beforeEach, expect, test } from 'vitest';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
-import type { AlertRow } from '../../../daemon/operations/overview/overview-answers.ts';
-import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
-import type {
-  LeaseDetails,
-  LeaseRow,
-  MoveAnswer,
-} from '../../../daemon/operations/leases/lease-answers.ts';
-import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
-import type { InstanceRow } from '../../../daemon/operations/services/service-answers.ts';
+import type { AlertRow } from '../../../daemon/answers/overview.ts';
+import type { EnvDetails } from '../../../daemon/answers/env.ts';
+import type { LeaseDetails, LeaseRow, MoveAnswer } from '../../../daemon/answers/lease.ts';
+import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
+import type { InstanceRow } from '../../../daemon/answers/service.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { statusOf } from '../../../daemon/health/status.ts';

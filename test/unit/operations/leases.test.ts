@@ -6,12 +6,12 @@ import type {
   LeaseRow,
   MoveAnswer,
   LockTicket,
-} from '../../../daemon/operations/leases/lease-answers.ts';
+} from '../../../daemon/answers/lease.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { forceActiveOperation } from '../../../daemon/operations/leases/force-active.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { lockOperations } from '../../../daemon/operations/leases/lock.ts';
-import type { StatusAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
+import type { StatusAnswer } from '../../../daemon/answers/overview.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { GuardReply } from '../../../daemon/lease/guard-api.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';

@@ -4,7 +4,7 @@ import { ClusterError } from '../../../daemon/base/errors.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { logsOperations } from '../../../daemon/operations/logs/logs.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
-import type { OutputEnd, OutputText } from '../../../daemon/operations/wire.ts';
+import type { OutputEnd, OutputText } from '../../../daemon/answers/wire.ts';
 import type { InstanceRun, OutputLine } from '../../../plugins/container-runtime.ts';
 import { eventually } from '../../await.ts';
 import { FakeNode, runOperation } from './fake-node.ts';

@@ -12,7 +12,7 @@ import { systemClock } from '../../../daemon/base/clock.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import type { EditSession } from '../../../daemon/node-api.ts';
-import type { LoginsAnswer } from '../../../daemon/operations/operators/operator-answers.ts';
+import type { LoginsAnswer } from '../../../daemon/answers/operator.ts';
 import type { ClusterAccess, Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { loginsOperations } from '../../../daemon/operations/operators/logins.ts';
 import type { Caller, OperationContext } from '../../../daemon/operations/operation.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { MapAnswer, MapBox, MapFile } from '../../../daemon/map/response.ts';
+import type { MapAnswer, MapBox, MapFile } from '../../../daemon/answers/map.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { mapOperations } from '../../../daemon/operations/overview/map.ts';
 import { FakeLeases } from './fake-leases.ts';

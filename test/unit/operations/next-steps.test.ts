@@ -4,7 +4,7 @@ import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { serviceProgress } from '../../../daemon/cli/views/services.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { evaluateInstance } from '../../../daemon/health/services/conditions.ts';
-import type { ChangeAnswer } from '../../../daemon/operations/services/rollout-answers.ts';
+import type { ChangeAnswer } from '../../../daemon/answers/rollout.ts';
 import { describePullError, toUnavailable } from '../../../plugins/docker/images/pull-errors.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import type { Credential } from '../../../plugins/secrets-api.ts';

@@ -21,7 +21,7 @@ import type { Login } from '../../../daemon/trust/login-files.ts';
 import { assertDescribed } from '../api/openapi-assertions.ts';
 import { newCluster, passphrase } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
-import type { OperatorRow } from '../../../daemon/operations/operators/operator-answers.ts';
+import type { OperatorRow } from '../../../daemon/answers/operator.ts';
 
 const bens = 'copper-lantern-7-willow-tide';
 let cluster: TestCluster;

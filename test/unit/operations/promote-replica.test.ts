@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import type { MoveAnswer } from '../../../daemon/operations/leases/lease-answers.ts';
+import type { MoveAnswer } from '../../../daemon/answers/lease.ts';
 import { forceActiveOperation } from '../../../daemon/operations/leases/force-active.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import type { StorageRow } from '../../../plugins/storage/operations/storage-answers.ts';

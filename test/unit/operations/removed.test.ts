@@ -1,7 +1,7 @@
 /** Tests that a removed host responds to every request by reporting its removal. */
 import { beforeEach, expect, test } from 'vitest';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
-import type { StatusAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
+import type { StatusAnswer } from '../../../daemon/answers/overview.ts';
 import { clusterOperations } from '../../../daemon/operations/cluster/cluster.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
-import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';

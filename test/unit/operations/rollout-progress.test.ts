@@ -4,16 +4,13 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { ServiceChange } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
-import type { ChangeAnswer } from '../../../daemon/operations/services/rollout-answers.ts';
+import type { ChangeAnswer } from '../../../daemon/answers/rollout.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
-import type {
-  InstanceRow,
-  ServiceDetails,
-} from '../../../daemon/operations/services/service-answers.ts';
+import type { InstanceRow, ServiceDetails } from '../../../daemon/answers/service.ts';
 import { watchedServices } from '../../../daemon/health/alerts/service-problems.ts';
 import { revisionOf } from '../../../daemon/plan/rollout/revisions.ts';
 import { assertRolledOut } from '../../../plugins/adopt/eject.ts';

@@ -7,10 +7,7 @@ import { leaveOperation } from '../../../daemon/operations/cluster/leave.ts';
 import type { Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { takeoverWarnings } from '../../../daemon/operations/data/storage-copies.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import type {
-  HostRemovedAnswer,
-  SoleCopiesAnswer,
-} from '../../../daemon/operations/hosts/host-answers.ts';
+import type { HostRemovedAnswer, SoleCopiesAnswer } from '../../../daemon/answers/host.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { quorumOf } from '../../../daemon/operations/environments/quorum.ts';
 import { worldOf } from '../../../daemon/operations/leases/lease-view.ts';

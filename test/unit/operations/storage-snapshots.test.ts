@@ -12,7 +12,7 @@ import {
   storageTable,
 } from '../../../plugins/storage/cli/views.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { PlanAnswer } from '../../../daemon/answers/edit.ts';
 import type {
   RollbackAnswer,
   SnapshotsAnswer,

@@ -2,15 +2,12 @@ import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { storageTable } from '../../../plugins/storage/cli/views.ts';
-import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import type {
-  InstanceRow,
-  ServiceRow,
-} from '../../../daemon/operations/services/service-answers.ts';
+import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import type { InstanceRow, ServiceRow } from '../../../daemon/answers/service.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
-import type { MoveAnswer } from '../../../daemon/operations/leases/lease-answers.ts';
+import type { MoveAnswer } from '../../../daemon/answers/lease.ts';
 import { forceActiveOperation } from '../../../daemon/operations/leases/force-active.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';

@@ -2,7 +2,7 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type { MomentAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
+import type { MomentAnswer } from '../../../daemon/answers/overview.ts';
 import { eventsOperations } from '../../../daemon/operations/overview/events.ts';
 import { momentOperations } from '../../../daemon/operations/overview/timeline.ts';
 import type { InstanceRun } from '../../../plugins/container-runtime.ts';

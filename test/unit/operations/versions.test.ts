@@ -7,11 +7,8 @@ import { stringify } from 'yaml';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { projectText } from '../../../daemon/compose/compose-export.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type {
-  ProjectRollback,
-  ProjectVersion,
-} from '../../../daemon/operations/history/history-answers.ts';
-import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { ProjectRollback, ProjectVersion } from '../../../daemon/answers/history.ts';
+import type { PlanAnswer } from '../../../daemon/answers/edit.ts';
 import { recordPuts, sourcePut } from '../../../plugins/git/schema.ts';
 import { Chained } from '../../page/chained.ts';
 import { cli } from '../promotion/fixture.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import type { EditAnswer, PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer, PlanAnswer } from '../../../daemon/answers/edit.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { isPlanStale, stepsWaiting } from '../../../daemon/operations/planning/planning.ts';

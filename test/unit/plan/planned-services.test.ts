@@ -1,5 +1,5 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { EditAnswer, PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer, PlanAnswer } from '../../../daemon/answers/edit.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { runOperation, session } from '../operations/fake-node.ts';

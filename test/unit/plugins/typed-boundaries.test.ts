@@ -9,7 +9,7 @@ import {
   type CallName,
   type TypedCall,
 } from '../../../daemon/operations/call.ts';
-import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
+import type { HostRow } from '../../../daemon/answers/host.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { command, section, typed } from '../../../daemon/cli/command.ts';
 import { reads } from '../../../daemon/cli/flags.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import type { DeploymentRow } from '../../../daemon/projects/deployment-answers.ts';
+import type { DeploymentRow } from '../../../daemon/answers/deployment.ts';
 import { Chained } from '../../page/chained.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';

@@ -7,7 +7,7 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
-import type { AlertRow } from '../../../daemon/operations/overview/overview-answers.ts';
+import type { AlertRow } from '../../../daemon/answers/overview.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { Clock, KeyPair, Storage } from '../../../daemon/base/ports.ts';
 import plugin from '../../../plugins/reboots/daemon.ts';
@@ -18,7 +18,7 @@ import { Witness } from '../../../plugins/reboots/witness.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import type { HostDetails } from '../../../daemon/operations/hosts/host-answers.ts';
+import type { HostDetails } from '../../../daemon/answers/host.ts';
 
 export interface TestBoot {
   readonly name: string;

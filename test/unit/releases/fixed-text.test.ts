@@ -5,7 +5,7 @@ import { missingValueMessage } from '../../../crdt/files/problems.ts';
 import { resolveName } from '../../../crdt/files/references.ts';
 import type { ConfigValue } from '../../../crdt/files/model.ts';
 import { LineWriter } from '../../../daemon/api/lines.ts';
-import { changeIsMade, nothingIsChanged, readProgress } from '../../../daemon/operations/wire.ts';
+import { changeIsMade, nothingIsChanged, readProgress } from '../../../daemon/answers/wire.ts';
 
 test.each([
   [changeIsMade, 'the change is made; waiting until it is so', 'change-saved'],

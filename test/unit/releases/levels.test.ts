@@ -14,9 +14,9 @@ import {
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { eligibilityOf, obstaclesOf } from '../../../daemon/plan/placement/eligibility.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
-import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
+import type { EnvDetails } from '../../../daemon/answers/env.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';

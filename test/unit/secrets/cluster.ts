@@ -3,7 +3,7 @@ import { runCli } from '../../../daemon/cli/run.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';
 import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
-import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import { renderView } from '../../../daemon/plan/render/render.ts';
 import type { DesiredInstance, DesiredView } from '../../../plugins/api.ts';
 import type { SecretChange } from '../../../plugins/secrets/operations/answers.ts';

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 import { levelOfPuts } from '../../../crdt/levels.ts';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { registryLogin } from '../../../plugins/docker/images/registry-credentials.ts';
 import { hasVolatileSecrets } from '../../../plugins/secrets/hooks.ts';
 import hooks from '../../../plugins/secrets/hooks.ts';

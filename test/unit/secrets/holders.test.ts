@@ -1,7 +1,7 @@
 /** Tests what commands and alerts say about the hosts that have the vault's values. */
 import { beforeEach, describe, expect, test } from 'vitest';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import hooks from '../../../plugins/secrets/hooks.ts';
 import {
   unknownVault,

@@ -1,9 +1,9 @@
 /** Tests what commands report about secrets and the services that wait for them, in a simulated cluster. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
-import type { Finding } from '../../../daemon/health/findings/finding.ts';
-import type { ConflictRow } from '../../../daemon/operations/history/history-answers.ts';
-import type { AlertRow } from '../../../daemon/operations/overview/overview-answers.ts';
+import type { Finding } from '../../../daemon/answers/finding.ts';
+import type { ConflictRow } from '../../../daemon/answers/history.ts';
+import type { AlertRow } from '../../../daemon/answers/overview.ts';
 import type { SecretChange } from '../../../plugins/secrets/operations/answers.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';

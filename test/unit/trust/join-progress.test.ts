@@ -4,7 +4,7 @@ import { hex, type HostId, type NodeId } from '../../../crdt/ids.ts';
 import { consentBytes } from '../../../crdt/records.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import type { InvitedHost } from '../../../daemon/operations/cluster/invite-answers.ts';
+import type { InvitedHost } from '../../../daemon/answers/invite.ts';
 import { invitedHosts } from '../../../daemon/operations/cluster/invite.ts';
 import type { Clock } from '../../../daemon/base/ports.ts';
 import { proofOfCode } from '../../../daemon/trust/invites.ts';

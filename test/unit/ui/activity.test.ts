@@ -1,10 +1,7 @@
 /** Tests how the activity list loads, groups, filters and formats its entries. */
 import { expect, test } from 'vitest';
-import type { EventRow } from '../../../daemon/operations/overview/overview-answers.ts';
-import type {
-  HistoryChange,
-  HistoryRow,
-} from '../../../daemon/operations/history/history-answers.ts';
+import type { EventRow } from '../../../daemon/answers/overview.ts';
+import type { HistoryChange, HistoryRow } from '../../../daemon/answers/history.ts';
 import { ActivityFeed } from '../../../daemon/ui/activity/activity-feed.ts';
 import type {
   ActivityQuery,

@@ -1,8 +1,5 @@
 import { expect, test } from 'vitest';
-import type {
-  ChangeAnswer,
-  ChangedSlot,
-} from '../../../daemon/operations/services/rollout-answers.ts';
+import type { ChangeAnswer, ChangedSlot } from '../../../daemon/answers/rollout.ts';
 import {
   describeCompletedRollout,
   canSkipWait,

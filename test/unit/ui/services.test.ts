@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { LiveService } from '../../../daemon/live/topics.ts';
+import type { LiveService } from '../../../daemon/answers/live.ts';
 import { filterOf, matchesFilter } from '../../../daemon/ui/services/filter.ts';
 import { arrange, keepOrder, projectSummary } from '../../../daemon/ui/services/list-order.ts';
 import { causeOf, countsOf } from '../../../daemon/ui/services/status-format.ts';

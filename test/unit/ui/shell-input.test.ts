@@ -1,6 +1,6 @@
 /** Tests that terminal input reaches the shell in order, exactly once and within the request size limit. */
 import { expect, test } from 'vitest';
-import type { CallInputBody } from '../../../daemon/operations/wire.ts';
+import type { CallInputBody } from '../../../daemon/answers/wire.ts';
 import { ShellInput } from '../../../daemon/ui/shell/input.ts';
 import { eventually } from '../../await.ts';
 

@@ -1,6 +1,6 @@
 import { effect } from '@preact/signals';
 import { expect, test } from 'vitest';
-import type { LiveMessage } from '../../../daemon/live/topics.ts';
+import type { LiveMessage } from '../../../daemon/answers/live.ts';
 import { store, applyMessage } from '../../../daemon/ui/data/store.ts';
 import { Table } from '../../../daemon/ui/data/table.ts';
 

@@ -1,9 +1,9 @@
 /** Response types for projects, shared by the daemon and its clients. */
-import type { StoredVariables } from '../../../crdt/compose/variables.ts';
-import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
-import type { Obstacle, Protection } from '../../health/protection/verdict.ts';
-import type { FormerProject } from '../desired/apply-answers.ts';
-import type { ServiceState, WorkState } from '../services/service-answers.ts';
+import type { StoredVariables } from '../../crdt/compose/variables.ts';
+import type { UnmanagedVolume } from '../../plugins/container-runtime.ts';
+import type { Obstacle, Protection } from './protection.ts';
+import type { FormerProject } from './apply.ts';
+import type { ServiceState, WorkState } from './service.ts';
 
 /** The cluster details that a client needs to turn a Compose project of a given name into desired state. */
 export interface ProjectGround {

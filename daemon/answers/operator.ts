@@ -2,7 +2,7 @@
  * Response types for operators and their logins, shared with the CLI's views. These are a stable API: add fields, but
  * never change or remove one.
  */
-import type { UnheardHost } from '../unreachable-host.ts';
+import type { UnheardHost } from './unheard-host.ts';
 
 export interface OperatorRow {
   readonly name: string;

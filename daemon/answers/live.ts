@@ -2,13 +2,13 @@
  * Types of the rows in the live stream, by topic and ID. A row is resent only when it changes, so rows contain
  * timestamps rather than ages. These types are public API: add fields, but never change or remove one.
  */
-import type { ConflictRow } from '../operations/history/history-answers.ts';
-import type { EventRow } from '../operations/overview/overview-answers.ts';
-import type { LeftWork, HostRow } from '../operations/hosts/host-answers.ts';
-import type { ChangeAnswer } from '../operations/services/rollout-answers.ts';
-import type { InstanceRow, ServiceRow } from '../operations/services/service-answers.ts';
-import type { LeaseRow } from '../operations/leases/lease-answers.ts';
-import type { Finding } from '../health/findings/finding.ts';
+import type { ConflictRow } from './history.ts';
+import type { EventRow } from './overview.ts';
+import type { LeftWork, HostRow } from './host.ts';
+import type { ChangeAnswer } from './rollout.ts';
+import type { InstanceRow, ServiceRow } from './service.ts';
+import type { LeaseRow } from './lease.ts';
+import type { Finding } from './finding.ts';
 
 /** A summary of the cluster. The topic has a single row with the ID 'cluster'. */
 export interface LiveCluster {

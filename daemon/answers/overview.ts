@@ -2,14 +2,14 @@
  * Response types for cluster status, alerts and events, shared with the CLI. These types are public API: add fields,
  * but never change or remove one.
  */
-import type { EventEntry } from '../../node-api.ts';
-import type { ExclusiveRow, QuorumAnswer } from '../leases/lease-answers.ts';
-import type { HostState } from '../hosts/host-answers.ts';
-import type { UnheardHost } from '../unreachable-host.ts';
-import type { ServiceRow } from '../services/service-answers.ts';
-import type { EditAnswer } from '../edit-answers.ts';
-import type { Finding } from '../../health/findings/finding.ts';
-import type { Protection } from '../../health/protection/verdict.ts';
+import type { EventEntry } from '../node-api.ts';
+import type { ExclusiveRow, QuorumAnswer } from './lease.ts';
+import type { HostState } from './host.ts';
+import type { UnheardHost } from './unheard-host.ts';
+import type { ServiceRow } from './service.ts';
+import type { EditAnswer } from './edit.ts';
+import type { Finding } from './finding.ts';
+import type { Protection } from './protection.ts';
 
 export interface AlertAckAnswer extends EditAnswer {
   /** The IDs of the acknowledged alerts and findings. */

@@ -2,10 +2,10 @@
  * Response types for hosts and roles, shared with the CLI. These types are public API: add fields, but never change or
  * remove one.
  */
-import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
-import type { HostView } from '../../../crdt/model.ts';
-import type { InstanceRow } from '../services/service-answers.ts';
-import type { EditAnswer } from '../edit-answers.ts';
+import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
+import type { HostView } from '../../crdt/model.ts';
+import type { InstanceRow } from './service.ts';
+import type { EditAnswer } from './edit.ts';
 
 /** The state of a host as shown to users. It combines failure detection with the host's own status. */
 export type HostState =

@@ -2,7 +2,7 @@
  * Response types for leases, voters and alerts, shared with the CLI's views. These are a stable API: add fields, but
  * never change or remove one. Hosts are identified by name, and durations are in milliseconds.
  */
-import type { LeaseDesired } from '../../lease/guard-api.ts';
+import type { LeaseDesired } from '../lease/guard-api.ts';
 
 export interface LeaseRow {
   /** The lease's full name, such as 'service/prod/0123456789abcdef'. */

@@ -2,9 +2,9 @@
  * Response types for desired state files, shared with the CLI's views. These are a stable API: add fields, but never
  * change or remove one.
  */
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import type { ApplyNotes, ForeignFields } from './apply-answers.ts';
-import type { PlanAnswer } from '../edit-answers.ts';
+import type { LeafValue } from '../../crdt/document/leaves.ts';
+import type { ApplyNotes, ForeignFields } from './apply.ts';
+import type { PlanAnswer } from './edit.ts';
 
 export interface ApplyAnswer extends ApplyNotes {
   readonly hash: string | null;

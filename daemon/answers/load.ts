@@ -1,5 +1,5 @@
 /** Response types for resource usage. */
-import type { UnheardHost } from '../unreachable-host.ts';
+import type { UnheardHost } from './unheard-host.ts';
 
 /**
  * One value for each time step, oldest first. Null marks a missing sample, such as one from before the

@@ -2,7 +2,7 @@
  * The verdict on whether a project survives the loss of a host, and its text. The CLI and the web UI load this file, so
  * keep its imports light. The types are public API: add fields, but never change or remove one.
  */
-import { count } from '../../../crdt/listed.ts';
+import { count } from '../../crdt/listed.ts';
 
 export const protectionStates = ['protected', 'preparing', 'unprotected'] as const;
 

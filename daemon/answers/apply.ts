@@ -2,7 +2,7 @@
  * Types for the notes that `apply` and `plan` return about a file. These are a stable API: add fields, but never change
  * or remove one.
  */
-import type { Obstacle, Protection } from '../../health/protection/verdict.ts';
+import type { Obstacle, Protection } from './protection.ts';
 
 /** Side effects that applying a file has on existing services and storage, and that the plan's steps do not show. */
 export interface ApplyNotes {

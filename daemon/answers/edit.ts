@@ -5,7 +5,7 @@
 import type { PlanStep, Unplaceable } from '../../crdt/plan.ts';
 import type { PlannedService } from '../plan/explain/planned-services.ts';
 import type { Interruption } from '../plan/explain/interruptions.ts';
-import type { ApplyNotes } from './desired/apply-answers.ts';
+import type { ApplyNotes } from './apply.ts';
 import type { Recommendation } from '../plan/explain/advice.ts';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 

@@ -2,9 +2,9 @@
  * Response types for the edit history and for conflicts between edits, shared with the CLI's views. These are a stable
  * API: add fields, but never change or remove one.
  */
-import type { ObjectDiff } from '../../../crdt/compose/export/definition.ts';
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
+import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
+import type { LeafValue } from '../../crdt/document/leaves.ts';
+import type { EditAnswer, PlanAnswer } from './edit.ts';
 
 export interface ChangeRow {
   /** The object's name followed by the field's path. */

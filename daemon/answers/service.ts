@@ -2,11 +2,11 @@
  * Response types for services and instances, shared with the CLI. These types are public API: add fields, but never
  * change or remove one.
  */
-import type { InstanceExit, KernelProblem } from '../../../crdt/facts/instances-fact.ts';
-import type { JobRow } from '../jobs/job-answers.ts';
-import type { ChangeAnswer } from './rollout-answers.ts';
-import type { Reason } from '../../../crdt/reason.ts';
-import type { ReasonFields } from '../../../crdt/facts/instance-reason.ts';
+import type { InstanceExit, KernelProblem } from '../../crdt/facts/instances-fact.ts';
+import type { JobRow } from './job.ts';
+import type { ChangeAnswer } from './rollout.ts';
+import type { Reason } from '../../crdt/reason.ts';
+import type { ReasonFields } from '../../crdt/facts/instance-reason.ts';
 
 export interface InstanceRow extends ReasonFields {
   readonly service: string;

@@ -2,7 +2,7 @@
  * Response types for cluster membership, operators and the audit log. These are a stable API: add fields, but never
  * change or remove one.
  */
-import type { LoginAnswer, OperatorRow } from '../operators/operator-answers.ts';
+import type { LoginAnswer, OperatorRow } from './operator.ts';
 
 /**
  * Information about this host. The fields up to `socket` are always present; the others are omitted if the host is not

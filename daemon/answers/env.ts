@@ -2,7 +2,7 @@
  * Response types for environments and their voters, shared with the CLI's views. These are a stable API: add fields,
  * but never change or remove one.
  */
-import type { QuorumAnswer } from '../leases/lease-answers.ts';
+import type { QuorumAnswer } from './lease.ts';
 
 export interface EnvRow {
   readonly name: string;

@@ -2,7 +2,7 @@
  * Response types for images and the volumes that they declare, shared with the CLI's views. These are a stable API: add
  * fields, but never change or remove one.
  */
-import type { EditAnswer } from '../edit-answers.ts';
+import type { EditAnswer } from './edit.ts';
 
 export interface ImageRow {
   readonly reference: string;

@@ -1,5 +1,5 @@
 /** Response types for invitations. */
-import type { InviteState } from '../../trust/invites.ts';
+import type { InviteState } from '../trust/invites.ts';
 
 export interface InviteAnswer {
   readonly id: string;
