@@ -16,7 +16,7 @@ import { scaledTimeouts } from './member/timeouts.ts';
 import { createLog } from './base/logger.ts';
 import type { LoginLinkAnswer } from './answers/operator.ts';
 import { addressPort } from './net/format-address.ts';
-import { loginLinkLines } from './operations/operators/format-login-link.ts';
+import { loginLinkLines } from './commands/views/format-login-link.ts';
 import { resolvePaths } from './base/paths.ts';
 import { systemRandom } from './base/random.ts';
 import { surviveStrayErrors } from './net/stray-errors.ts';

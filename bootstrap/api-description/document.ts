@@ -3,7 +3,7 @@
  * parameters from the operations' schemas and the CLI help, responses from the commands' types, and errors from the
  * error table.
  */
-import type { Command } from '../../daemon/cli/spec.ts';
+import type { Command } from '../../daemon/commands/spec.ts';
 import type { Access, Operation } from '../../daemon/operations/operation.ts';
 import { errorSchemas, operationErrorResponses, errorResponses } from './error-responses.ts';
 import { routePaths } from './routes.ts';

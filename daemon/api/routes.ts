@@ -28,7 +28,7 @@ import { notFound } from '../base/only-match.ts';
 import { tokenPrefix } from '../trust/token-text.ts';
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import { linkNames } from '../../crdt/environments.ts';
-import { type Call, callOf } from '../operations/call.ts';
+import { type Call, callOf } from '../commands/call.ts';
 import { parseJson } from '../operations/wire-lines.ts';
 
 /**

@@ -10,7 +10,7 @@ import { toWireError } from '../operations/wire-error.ts';
 import { LineWriter, readJsonLines, disconnectedError } from './lines.ts';
 import { callerOf, pathOf, routeCall, securityHeaders, type RouteOptions } from './routes.ts';
 import type { CallControl } from '../operations/bus.ts';
-import type { Call } from '../operations/call.ts';
+import type { Call } from '../commands/call.ts';
 import { notFound } from '../base/only-match.ts';
 import { parseJson } from '../operations/wire-lines.ts';
 

@@ -1,6 +1,6 @@
 /** Unpacks an archive that a host streams to the CLI. */
 import { pipeline } from 'node:stream/promises';
-import type { Run } from './spec.ts';
+import type { Run } from '../commands/spec.ts';
 import { ClusterError } from '../base/errors.ts';
 import { startProgram } from '../system/start-program.ts';
 import { formatBytes } from '../base/sizes.ts';

@@ -10,7 +10,7 @@ import { ClusterError } from '../base/errors.ts';
 import { dockerEquivalent } from './docker-equivalents.ts';
 import type { Params } from './client.ts';
 import { suggest, suggestCommand } from '../base/suggest.ts';
-import { type Command, type Flag, type Positional, globalFlags } from './spec.ts';
+import { type Command, type Flag, type Positional, globalFlags } from '../commands/spec.ts';
 
 export interface Parsed {
   readonly command: Command;

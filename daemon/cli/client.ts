@@ -20,7 +20,7 @@ import {
 } from '../answers/wire.ts';
 import { splitLines, untilDrained } from '../operations/wire-lines.ts';
 import { rootSocket } from './socket.ts';
-import type { AnswerTo, CallName, CallParams } from '../operations/call.ts';
+import type { AnswerTo, CallName, CallParams } from '../commands/call.ts';
 
 export type Params = Readonly<Record<string, unknown>>;
 

@@ -5,11 +5,17 @@
 import { findCommand, findFlag, subcommands } from './args.ts';
 import type { Client } from './client.ts';
 import { readContexts } from './contexts/saved.ts';
-import { plainText } from './plain-text.ts';
-import { commands } from './table.ts';
+import { plainText } from '../commands/plain-text.ts';
+import { commands } from '../commands/table.ts';
 import type { Terminal } from './terminal.ts';
-import type { CallName } from '../operations/call.ts';
-import { type Command, type Completer, type Flag, type Positional, globalFlags } from './spec.ts';
+import type { CallName } from '../commands/call.ts';
+import {
+  type Command,
+  type Completer,
+  type Flag,
+  type Positional,
+  globalFlags,
+} from '../commands/spec.ts';
 
 /** Timeout for fetching names from the daemon. It is short because the shell blocks on every Tab press. */
 const namesTimeoutMs = 500;

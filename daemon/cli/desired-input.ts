@@ -11,7 +11,7 @@ import { isComposeText } from '../compose/compose-text.ts';
 import type { DesiredInput } from '../compose/file-input.ts';
 import { ClusterError } from '../base/errors.ts';
 import type { Params } from './client.ts';
-import type { Run } from './spec.ts';
+import type { Run } from '../commands/spec.ts';
 import { readLimited } from './read-file.ts';
 import { shellQuote } from '../../crdt/text.ts';
 

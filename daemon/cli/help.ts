@@ -7,7 +7,7 @@ import {
   type Section,
   sections,
   globalFlags,
-} from './spec.ts';
+} from '../commands/spec.ts';
 import type { Style } from './terminal.ts';
 
 const sectionTitles: Readonly<Record<Section, string>> = {

@@ -3,7 +3,7 @@ import { olderParamProblems } from '../../crdt/older-reasons.ts';
 import { formatDuration } from '../../crdt/durations.ts';
 import { ClusterError } from '../base/errors.ts';
 import { camelCase } from './args.ts';
-import type { Command } from './spec.ts';
+import type { Command } from '../commands/spec.ts';
 
 export function withCliParamNames(
   error: unknown,

@@ -1,7 +1,7 @@
 /** Reads passphrases from a file, a prompt or standard input, but never from the command line. */
 import { statSync } from 'node:fs';
 import { ClusterError, invalid } from '../base/errors.ts';
-import type { Run } from './spec.ts';
+import type { Run } from '../commands/spec.ts';
 import { readLimited } from './read-file.ts';
 
 /** Far more than any passphrase, key or certificate needs. */

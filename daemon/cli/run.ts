@@ -5,15 +5,15 @@ import { parseArgs, rejectForeignCommand, type Parsed } from './args.ts';
 import { makeClient, type Client, type Params, type TypedClient } from './client.ts';
 import { type Context, localContext, selectContext } from './contexts/saved.ts';
 import { Interrupted, interruptedExit } from './interrupted.ts';
-import { plainText } from './plain-text.ts';
+import { plainText } from '../commands/plain-text.ts';
 import { show, callOperation, withProgressCleanup } from './show.ts';
 import { socketPath } from './socket.ts';
-import type { Command, Run } from './spec.ts';
-import { commands } from './table.ts';
+import type { Command, Run } from '../commands/spec.ts';
+import { commands } from '../commands/table.ts';
 import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';
 import { withDataPrompt } from './data-prompt.ts';
-import { withEnvInHints } from './env-hints.ts';
+import { withEnvInHints } from '../commands/env-hints.ts';
 import { isWritable } from '../base/system-calls.ts';
 
 type Connect = (socket: string, env?: unknown) => Client;
@@ -75,7 +75,7 @@ async function dispatch(
   const options = { context, isJson, isConfirmed, socket: path };
   const plain = withProgressCleanup(client, terminal);
   const ask = async (lines: readonly string[]): Promise<void> =>
-    (await import('./confirm.ts')).askForConfirmation(run, lines);
+    (await import('../commands/confirm.ts')).askForConfirmation(run, lines);
   const run: Run = {
     command,
     commands,
@@ -166,7 +166,7 @@ async function runPlain(run: Run): Promise<number> {
   let data: unknown;
   if (command.confirm !== undefined && isAsked) {
     const { lines, plan, params } = await command.confirm(run);
-    const { askForConfirmation, applyConfirmedPlan } = await import('./confirm.ts');
+    const { askForConfirmation, applyConfirmedPlan } = await import('../commands/confirm.ts');
     await askForConfirmation(run, lines);
     data = await applyConfirmedPlan(plan, (more) => call({ ...params, ...more }));
   } else data = await call({});

@@ -1,7 +1,7 @@
 /** Types for a file that is ready to send to the daemon, and for details of the Compose project that it came from. */
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import type { ApplyNotes } from '../answers/apply.ts';
-import type { ProjectReport } from './project-report.ts';
+import type { ProjectReport } from '../commands/views/project-report.ts';
 import type { Params } from '../cli/client.ts';
 
 export interface DesiredInput {

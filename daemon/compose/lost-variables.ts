@@ -9,7 +9,7 @@ import type { DiffAnswer } from '../answers/desired.ts';
 import type { Desired } from './file-input.ts';
 import { warningNotes } from './file-messages.ts';
 import { secretsParam } from './project-secrets.ts';
-import type { CallParams } from '../operations/call.ts';
+import type { CallParams } from '../commands/call.ts';
 
 /** What a trial conversion overrides. */
 export interface Trial {

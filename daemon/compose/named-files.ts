@@ -9,7 +9,7 @@ import { decodeFile } from '../../crdt/file/file-text.ts';
 import { FileErrors, parseTree } from '../../crdt/file/file-tree.ts';
 import { mapFromFiles, type FromFile, type SentFile } from '../../crdt/file/from-files.ts';
 import { inlineBytesMax } from '../../crdt/files/model.ts';
-import type { Run } from '../cli/spec.ts';
+import type { Run } from '../commands/spec.ts';
 import { unreadable } from '../system/unreadable.ts';
 import { ClusterError, invalid } from '../base/errors.ts';
 import { sendBlob } from './send-blob.ts';

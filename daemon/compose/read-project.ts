@@ -42,7 +42,7 @@ import { protectLiveFiles } from './live-files.ts';
 import { withoutNewLimits } from './older-hosts.ts';
 import { isCommit, type DesiredInput, type ProjectInput, type Desired } from './file-input.ts';
 import type { Params } from '../cli/client.ts';
-import { projectReport } from './project-report.ts';
+import { projectReport } from '../commands/views/project-report.ts';
 import type { ProjectSalt } from './salt.ts';
 import { projectTexts, type ComposeFile, type ProjectTexts } from './project-texts.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
@@ -52,7 +52,7 @@ import { originNotes, plainVariables, variableParams } from './stored-variables.
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
 import { environmentsLevel } from '../../crdt/environments.ts';
-import type { CallParams, AnswerTo } from '../operations/call.ts';
+import type { CallParams, AnswerTo } from '../commands/call.ts';
 
 /** The name of the role that is created and assigned to every host if no roles exist yet. */
 const firstRole = 'main';

@@ -2,8 +2,8 @@
  * Uploads data to the cluster, where it is stored under its hash. Do this before applying anything that refers to that
  * hash.
  */
-import type { Run } from '../cli/spec.ts';
-import type { CallName, CallParams } from '../operations/call.ts';
+import type { Run } from '../commands/spec.ts';
+import type { CallName, CallParams } from '../commands/call.ts';
 
 const chunkBytes = 1 << 20;
 

@@ -4,7 +4,7 @@ import { asClusterError, ClusterError, type ErrorCode } from '../base/errors.ts'
 import type { UnheardHost } from '../answers/unheard-host.ts';
 import type { OperationContext } from './operation.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { TypedCall } from './call.ts';
+import type { TypedCall } from '../commands/call.ts';
 
 export function otherHosts(node: NodeApi, hosts = node.hosts()): readonly HostView[] {
   return hosts.filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');

@@ -31,7 +31,7 @@ import { nearestHost, runOn } from './find-host.ts';
 import { nodeOfCall } from './environments/own-tools.ts';
 import type { AskFact } from '../member/current-facts.ts';
 import { Timers } from '../../plugins/timers.ts';
-import type { Call, TypedCall } from './call.ts';
+import type { Call, TypedCall } from '../commands/call.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */

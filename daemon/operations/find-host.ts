@@ -4,7 +4,7 @@ import { ClusterError, refuse } from '../base/errors.ts';
 import type { NodeApi } from '../node-api.ts';
 import { removedError, type OperationContext, type StreamIo } from './operation.ts';
 import { assertHome, isHome } from './environments/access.ts';
-import type { TypedCall } from './call.ts';
+import type { TypedCall } from '../commands/call.ts';
 import { notFound, onlyMatch } from '../base/only-match.ts';
 
 export const idPrefixCharsMin = 6;

@@ -2,8 +2,8 @@
 import { z, type ZodType } from 'zod';
 import { nameSchema } from '../../crdt/records.ts';
 import { camelCase } from '../cli/args.ts';
-import type { AnswerOf, CommandSpec, Placement } from '../cli/command.ts';
-import type { Flag, Positional } from '../cli/spec.ts';
+import type { AnswerOf, CommandSpec, Placement } from '../commands/command.ts';
+import type { Flag, Positional } from '../commands/spec.ts';
 import type { Operation, OperationContext } from './operation.ts';
 
 type Shape = Readonly<Record<string, ZodType>>;

@@ -15,7 +15,7 @@ import type { PlanRows, ProgressCode } from '../answers/wire.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
 import type { Deployment } from '../../crdt/deployment-records.ts';
 import type { AskFact } from '../member/current-facts.ts';
-import type { TypedCall } from './call.ts';
+import type { TypedCall } from '../commands/call.ts';
 import type { Timers } from '../../plugins/timers.ts';
 import type { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import { ClusterError, invalid } from '../base/errors.ts';

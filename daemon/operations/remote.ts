@@ -35,7 +35,7 @@ import { fromWireError, toWireError } from './wire-error.ts';
 import type { MessageStream } from '../net/rpc.ts';
 import type { OriginCheck } from '../trust/call-origin.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
-import type { Call } from './call.ts';
+import type { Call } from '../commands/call.ts';
 import { parseJson } from './wire-lines.ts';
 import { notFound } from '../base/only-match.ts';
 

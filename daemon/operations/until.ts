@@ -1,6 +1,6 @@
 /** Helpers that wait for a change in the cluster, with a timeout. */
 import type { Hash } from '../../crdt/ids.ts';
-import { waitMsDefault, waitMsMax } from '../cli/flags.ts';
+import { waitMsDefault, waitMsMax } from '../commands/flags.ts';
 import { ClusterError, type ErrorDetails } from '../base/errors.ts';
 import { hostNames } from '../member/host-names.ts';
 import { nodeOf, refuseRemoved, type OperationContext } from './operation.ts';

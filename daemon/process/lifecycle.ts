@@ -46,7 +46,7 @@ import {
   refuseToLeave,
   soleCopiesAfterHandover,
 } from '../operations/cluster/leave-check.ts';
-import { callOf } from '../operations/call.ts';
+import { callOf } from '../commands/call.ts';
 
 export interface DaemonSettings extends MemberSettings {
   readonly api: { readonly address: string; readonly port: number };

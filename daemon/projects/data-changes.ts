@@ -15,7 +15,7 @@ import { formatBytes } from '../base/sizes.ts';
 import { systemCrypto } from '../base/crypto.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { NodeApi } from '../node-api.ts';
-import { callOf } from '../operations/call.ts';
+import { callOf } from '../commands/call.ts';
 import { earlierCopies, storageReports } from '../operations/data/earlier-copies.ts';
 import { withFiles } from '../operations/data/inspect-path.ts';
 import { newestReport, reportsOn } from '../operations/data/replicas.ts';

@@ -1,11 +1,11 @@
 /** Waits for the outcome of a deployment, undoes an unattended one that fails, and records the result. */
 import { appliedIn, isProgress, type Deployment } from '../../crdt/deployment-records.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import { waitMsMax } from '../cli/flags.ts';
+import { waitMsMax } from '../commands/flags.ts';
 import { asClusterError, ClusterError, messageParts, reasonOf } from '../base/errors.ts';
 import { activeRollouts } from '../health/services/rollout-progress.ts';
 import type { NodeApi, PastEdit } from '../node-api.ts';
-import { callOf } from '../operations/call.ts';
+import { callOf } from '../commands/call.ts';
 import { isoOf } from '../base/format-time.ts';
 import { allPartsOf } from '../operations/history/past-edits.ts';
 import { nodeOf, type OperationContext } from '../operations/operation.ts';

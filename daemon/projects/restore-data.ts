@@ -3,7 +3,7 @@ import type { Deployment } from '../../crdt/deployment-records.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { reasonOf, refuse } from '../base/errors.ts';
-import { callOf } from '../operations/call.ts';
+import { callOf } from '../commands/call.ts';
 import { nodeOf, type OperationContext } from '../operations/operation.ts';
 import { isApprovalOn } from '../operations/planning/approval.ts';
 import { changeServices, workPuts, type Change } from '../operations/services/service-change.ts';

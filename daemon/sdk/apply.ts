@@ -13,7 +13,7 @@ export { isVacant, storedBlobs } from '../operations/hosts/departure.ts';
 export { changeServices, workPuts, type Change } from '../operations/services/service-change.ts';
 export { waitForServices, watchMsDefault } from '../operations/services/waiting.ts';
 export { projectDirectory } from '../cli/compose/project-directory.ts';
-export { describeDifference } from '../compose/project-report.ts';
+export { describeDifference } from '../commands/views/project-report.ts';
 export {
   isComposeProject,
   storesSettings,

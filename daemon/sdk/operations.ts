@@ -7,7 +7,7 @@ export {
   type CallName,
   type CallParams,
   type TypedCall,
-} from '../operations/call.ts';
+} from '../commands/call.ts';
 export type { Control, InitRequest } from '../operations/cluster/lifecycle.ts';
 export {
   assertCanActIn,

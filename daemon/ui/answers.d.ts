@@ -3,6 +3,6 @@ import type { Operations } from './client/api-types.ts';
 
 type PublicAnswers = { [Name in keyof Operations]: Operations[Name]['answer'] };
 
-declare module '../operations/call.ts' {
+declare module '../commands/call.ts' {
   interface Answers extends PublicAnswers {}
 }

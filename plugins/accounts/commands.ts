@@ -16,11 +16,11 @@ import {
   reads,
   stringFlag,
   stringsFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { AccountRow, OpenSessions, SshTarget } from './operations/answers.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { recordTable } from '../../daemon/cli/layout.ts';
+import { recordTable } from '../../daemon/commands/layout.ts';
 
 const nameArg = { name: 'NAME', param: 'name', complete: 'account', min: 1, max: 200 } as const;
 

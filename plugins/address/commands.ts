@@ -12,8 +12,8 @@ import {
   stringFlag,
   stringsFlag,
   waitTimeLimitMs,
-} from '../../daemon/cli/flags.ts';
-import { table } from '../../daemon/cli/layout.ts';
+} from '../../daemon/commands/flags.ts';
+import { table } from '../../daemon/commands/layout.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { FloatingAddressRow } from './service.ts';
 

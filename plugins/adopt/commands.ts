@@ -8,7 +8,7 @@ import {
   reads,
   stringFlag,
   stringsFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import type { Candidate, CopyStepAnswer, HostDirectories, Outcome } from './answers.ts';
 

@@ -9,7 +9,7 @@ import {
   mutation,
   reads,
   stringFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type * as Answers from './answers.ts';
 import { restoreCommands } from './restore/commands.ts';

@@ -9,8 +9,8 @@ import {
   stringFlag,
   timeoutFlag,
   waitFlag,
-} from '../../daemon/cli/flags.ts';
-import { recordTable } from '../../daemon/cli/layout.ts';
+} from '../../daemon/commands/flags.ts';
+import { recordTable } from '../../daemon/commands/layout.ts';
 import type { BlockAnswer, PoolList } from './answers.ts';
 import { formatCopy, formatSize } from './format.ts';
 

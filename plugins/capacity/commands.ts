@@ -6,8 +6,8 @@ import {
   mutation,
   reads,
   stringFlag,
-} from '../../daemon/cli/flags.ts';
-import { table } from '../../daemon/cli/layout.ts';
+} from '../../daemon/commands/flags.ts';
+import { table } from '../../daemon/commands/layout.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { CapacityAnswer } from './answers.ts';
 import { serviceCells, describeProvider, roleNotes } from './format.ts';
@@ -42,7 +42,7 @@ export default section('services', {
     answer: typed<EditAnswer & { readonly needsConfirmation: boolean }>(),
     view: ({ plan = [] }) => plan.join('\n') || 'the instance is already assigned to that host',
     confirm: async (run) => {
-      const { dryRun } = await import('../../daemon/cli/confirm.ts');
+      const { dryRun } = await import('../../daemon/commands/confirm.ts');
       const preview = await dryRun(run);
       const isAsked = 'needsConfirmation' in preview && preview.needsConfirmation === true;
       return { lines: isAsked ? (preview.plan ?? []) : [], plan: preview.planned?.id };

@@ -1,6 +1,13 @@
 /** Commands for the checks that hosts run. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { changes, hostFlag, maxFlag, mutation, reads, stringFlag } from '../../daemon/cli/flags.ts';
+import {
+  changes,
+  hostFlag,
+  maxFlag,
+  mutation,
+  reads,
+  stringFlag,
+} from '../../daemon/commands/flags.ts';
 import type {
   CheckAccepted,
   CheckDiff,

@@ -1,6 +1,12 @@
 /** Commands for copied machines and disk images. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { booleanFlag, confirmDryRun, dryRunFlag, mutation, reads } from '../../daemon/cli/flags.ts';
+import {
+  booleanFlag,
+  confirmDryRun,
+  dryRunFlag,
+  mutation,
+  reads,
+} from '../../daemon/commands/flags.ts';
 import type { ReportAnswer } from './protocol.ts';
 
 export interface MachineAnswer {

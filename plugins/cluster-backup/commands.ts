@@ -1,6 +1,6 @@
 /** Commands that back up the cluster's configuration, operators and secrets. `init --restore` is in the core. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { booleanFlag, mutation, reads, waitTimeLimitMs } from '../../daemon/cli/flags.ts';
+import { booleanFlag, mutation, reads, waitTimeLimitMs } from '../../daemon/commands/flags.ts';
 import type { BackupAnswer, BackupStatus } from './answers.ts';
 import { backupText, statusText } from './cli/views.ts';
 

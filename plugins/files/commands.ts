@@ -10,7 +10,7 @@ import {
   rolloutFlags,
   stringFlag,
   changes,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, fileDetails, fileTable, valueDetails, valueTable } from './cli/views.ts';
 import type { FileDetails, FileRow, ValueRow } from './operations/files-answers.ts';

@@ -7,7 +7,7 @@ import {
   reads,
   stringFlag,
   stringsFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './host/report-types.ts';
 import {
@@ -20,7 +20,7 @@ import {
   formatPurpose,
   formatOutgoing,
 } from './operations/format-firewall.ts';
-import { table } from '../../daemon/cli/layout.ts';
+import { table } from '../../daemon/commands/layout.ts';
 import type { Style } from '../../daemon/sdk/cli.ts';
 
 const portArg = { name: 'PORT', param: 'port', max: 20 } as const;

@@ -8,8 +8,8 @@ import {
   reads,
   stringFlag,
   stringsFlag,
-} from '../../daemon/cli/flags.ts';
-import { recordTable, when } from '../../daemon/cli/layout.ts';
+} from '../../daemon/commands/flags.ts';
+import { recordTable, when } from '../../daemon/commands/layout.ts';
 import { command, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   errorCharsMax,

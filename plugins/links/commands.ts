@@ -1,7 +1,7 @@
 /** Commands that connect separate clusters. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { dryRunFlag, mutation, reads, stringFlag } from '../../daemon/cli/flags.ts';
-import { table } from '../../daemon/cli/layout.ts';
+import { dryRunFlag, mutation, reads, stringFlag } from '../../daemon/commands/flags.ts';
+import { table } from '../../daemon/commands/layout.ts';
 import { addressesMax, clusterIdPattern, type LinkChanged, type LinksAnswer } from './answers.ts';
 
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;

@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises';
 import { hostname, release } from 'node:os';
 import { join } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
-import { when } from '../../daemon/cli/layout.ts';
+import { when } from '../../daemon/commands/layout.ts';
 import { ClusterError, invariant, reasonOf } from '../../daemon/base/errors.ts';
 import { formatEvent } from '../../daemon/sdk/store.ts';
 import { freeBytes } from '../../daemon/sdk/usage.ts';

@@ -1,6 +1,6 @@
 /** `trellis logs`, which reads either a service's containers or the stored log, and the operations of the stored log. */
 import { command, containerCommands, section, typed } from '../../daemon/sdk/commands.ts';
-import { booleanFlag, hostFlag, reads } from '../../daemon/cli/flags.ts';
+import { booleanFlag, hostFlag, reads } from '../../daemon/commands/flags.ts';
 import type { LogSearchAnswer } from './answers.ts';
 import { searchFlags } from './cli/flags.ts';
 

@@ -13,7 +13,7 @@ import {
   stringsFlag,
   timeoutFlag,
   waitFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import {
   machinesView,
   machineView,
@@ -180,7 +180,7 @@ export default section('experimental', {
       'trellis hw install --next 20 --role web',
     ],
     confirm: async (run) => {
-      const { dryRun } = await import('../../daemon/cli/confirm.ts');
+      const { dryRun } = await import('../../daemon/commands/confirm.ts');
       const { plan, machines } = await dryRun<InstallAnswer>(run);
       // A MAC address could belong to another boot, with other disks, by the time that the user confirms.
       return { lines: plan, params: { ids: machines.map(({ id }) => id) } };

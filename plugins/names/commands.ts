@@ -1,7 +1,7 @@
 /** The command that shows service names. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { hostFlag, reads } from '../../daemon/cli/flags.ts';
-import { table } from '../../daemon/cli/layout.ts';
+import { hostFlag, reads } from '../../daemon/commands/flags.ts';
+import { table } from '../../daemon/commands/layout.ts';
 import type { Style } from '../../daemon/sdk/cli.ts';
 import type { NameRow } from '../../daemon/sdk/answers.ts';
 

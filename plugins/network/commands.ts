@@ -1,7 +1,7 @@
 /** Commands for the private network between hosts. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { reads } from '../../daemon/cli/flags.ts';
-import { table } from '../../daemon/cli/layout.ts';
+import { reads } from '../../daemon/commands/flags.ts';
+import { table } from '../../daemon/commands/layout.ts';
 import type { NetworkAnswer } from '../../daemon/sdk/answers.ts';
 
 export default section('looking', {

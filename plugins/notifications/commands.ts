@@ -10,12 +10,12 @@ import {
   stringFlag,
   stringsFlag,
   waitTimeLimitMs,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { ChannelAdded, ChannelRow, ChannelTest } from './answers.ts';
 import { channelTypes } from './schema/channel-types.ts';
 import { formatDuration } from '../../crdt/durations.ts';
-import { recordTable } from '../../daemon/cli/layout.ts';
+import { recordTable } from '../../daemon/commands/layout.ts';
 
 const name = { name: 'NAME', param: 'name', complete: 'channel', isName: true } as const;
 const duration = { kind: 'duration', value: 'TIME', max: 7 * 86_400_000 } as const;

@@ -6,8 +6,8 @@ import {
   reads,
   stringFlag,
   waitTimeLimitMs,
-} from '../../daemon/cli/flags.ts';
-import { recordTable } from '../../daemon/cli/layout.ts';
+} from '../../daemon/commands/flags.ts';
+import { recordTable } from '../../daemon/commands/layout.ts';
 import type { LoginAnswer } from '../../daemon/sdk/answers.ts';
 import {
   command,

@@ -1,5 +1,5 @@
 import { applyReport, command, fileFlags, section, typed } from '../../daemon/sdk/commands.ts';
-import { booleanFlag, changes, expectedPlanParam, waitFlags } from '../../daemon/cli/flags.ts';
+import { booleanFlag, changes, expectedPlanParam, waitFlags } from '../../daemon/commands/flags.ts';
 import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 import { shippedNames } from './names.ts';
 

@@ -6,8 +6,8 @@ import {
   reads,
   stringsFlag,
   waitTimeLimitMs,
-} from '../../daemon/cli/flags.ts';
-import { listView } from '../../daemon/cli/layout.ts';
+} from '../../daemon/commands/flags.ts';
+import { listView } from '../../daemon/commands/layout.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 

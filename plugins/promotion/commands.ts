@@ -12,7 +12,7 @@ import {
   stringFlag,
   waitFlag,
   watchFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type {
   ChangeDetails,

@@ -1,6 +1,6 @@
 /** The command that acknowledges a host's reboots and alarms. */
 import { command, editedText, section, typed } from '../../daemon/sdk/commands.ts';
-import { changes, editFlags, hostArg } from '../../daemon/cli/flags.ts';
+import { changes, editFlags, hostArg } from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 
 export default section('hosts', {

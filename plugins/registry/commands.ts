@@ -1,5 +1,5 @@
 import { command, imagePattern, section, typed } from '../../daemon/sdk/commands.ts';
-import { mutation, dryRunFlag } from '../../daemon/cli/flags.ts';
+import { mutation, dryRunFlag } from '../../daemon/commands/flags.ts';
 import type { ImageRow } from '../../daemon/sdk/answers.ts';
 
 export default section('looking', {

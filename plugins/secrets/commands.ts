@@ -10,7 +10,7 @@ import {
   reads,
   rolloutFlags,
   stringFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, removalText, secretList, vaultText } from './cli/views.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from './operations/answers.ts';

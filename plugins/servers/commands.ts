@@ -1,6 +1,6 @@
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { reads } from '../../daemon/cli/flags.ts';
-import { listView } from '../../daemon/cli/layout.ts';
+import { reads } from '../../daemon/commands/flags.ts';
+import { listView } from '../../daemon/commands/layout.ts';
 
 export interface NetworkServerRow {
   readonly kind: 'dns' | 'time' | 'mail';

@@ -17,7 +17,7 @@ import {
   timeoutFlag,
   waitFlag,
   stringsFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import * as views from './cli/views.ts';
 import type {

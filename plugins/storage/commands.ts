@@ -9,7 +9,7 @@ import {
   reads,
   stringFlag,
   verboseFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { PathContents } from '../storage-api.ts';
 import {
@@ -126,7 +126,7 @@ const storageCommands = section('leases', {
     answer: typed<RollbackAnswer>(),
     view: rollbackSummary,
     confirm: async (run) => {
-      const { dryRun } = await import('../../daemon/cli/confirm.ts');
+      const { dryRun } = await import('../../daemon/commands/confirm.ts');
       const { plan = [], snapshot } = await dryRun<RollbackAnswer>(run);
       // Otherwise a relative time such as `1h` could select a different snapshot by the time the user confirms.
       return { lines: plan, params: { to: snapshot.id } };

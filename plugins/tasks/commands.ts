@@ -10,7 +10,7 @@ import {
   reads,
   stringFlag,
   stringsFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type {
   HostTask,
   TaskChunk,

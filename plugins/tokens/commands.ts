@@ -1,6 +1,12 @@
 /** Commands for access tokens. */
-import { durationFlag, mutation, projectsFlag, reads, stringFlag } from '../../daemon/cli/flags.ts';
-import { listView, when } from '../../daemon/cli/layout.ts';
+import {
+  durationFlag,
+  mutation,
+  projectsFlag,
+  reads,
+  stringFlag,
+} from '../../daemon/commands/flags.ts';
+import { listView, when } from '../../daemon/commands/layout.ts';
 import { command, formatPermissions, section, typed } from '../../daemon/sdk/commands.ts';
 
 export interface TokenRow {

@@ -8,8 +8,8 @@ import {
   reads,
   stringFlag,
   waitTimeLimitMs,
-} from '../../daemon/cli/flags.ts';
-import { recordTable } from '../../daemon/cli/layout.ts';
+} from '../../daemon/commands/flags.ts';
+import { recordTable } from '../../daemon/commands/layout.ts';
 import { command, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   describeNews,

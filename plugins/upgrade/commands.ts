@@ -8,7 +8,7 @@ import {
   reads,
   stringFlag,
   stringsFlag,
-} from '../../daemon/cli/flags.ts';
+} from '../../daemon/commands/flags.ts';
 import type { UpgradeAnswer, UpgradeStatus } from './answers.ts';
 import { answerView, statusView } from './cli/views.ts';
 import { observeMsDefault } from './limits.ts';

@@ -8,8 +8,8 @@ import {
   booleanFlag,
   expectedPlanParam,
   waitFlags,
-} from '../../daemon/cli/flags.ts';
-import { listView } from '../../daemon/cli/layout.ts';
+} from '../../daemon/commands/flags.ts';
+import { listView } from '../../daemon/commands/layout.ts';
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 

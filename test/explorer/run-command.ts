@@ -2,7 +2,7 @@
  * Runs a command with the Preview check: its dry run, or its confirmation prompt, must name every project that the
  * command then interrupts or whose data it replaces or deletes. A destructive command is consent only if it does.
  */
-import { commands } from '../../daemon/cli/table.ts';
+import { commands } from '../../daemon/commands/table.ts';
 import { checkExport } from './adoption.ts';
 import type { CommandResult } from './cluster.ts';
 import { inputOf, outputOf, variableForm } from './operator.ts';

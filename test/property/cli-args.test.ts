@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import { camelCase, parseArgs } from '../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../daemon/cli/complete.ts';
 import { suggest } from '../../daemon/base/suggest.ts';
-import { commands } from '../../daemon/cli/table.ts';
+import { commands } from '../../daemon/commands/table.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import { editDistance } from '../../crdt/text.ts';
-import { globalFlags } from '../../daemon/cli/spec.ts';
+import { globalFlags } from '../../daemon/commands/spec.ts';
 
 const known = [
   ...commands.flatMap((command) => command.words),

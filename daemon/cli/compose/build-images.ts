@@ -7,7 +7,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import path from 'node:path';
 import { isRemoteContext } from '../../../crdt/compose/build.ts';
 import type { ImageBuild } from '../../../crdt/compose/image-build.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
 import type { ApplyNotes, ImageToBuild } from '../../answers/apply.ts';
 import { isCommit, type ProjectImages } from '../../compose/file-input.ts';

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { parseDockerSize } from '../../../crdt/compose/docker-size.ts';
 import { ClusterError, invalid, reasonOf } from '../../base/errors.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import type { Terminal } from '../terminal.ts';
 
 /** An absent field is no limit. */

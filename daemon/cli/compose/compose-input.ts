@@ -6,7 +6,7 @@ import { mkdirSync, existsSync, readdirSync, readFileSync, realpathSync, statSyn
 import { basename, join, sep } from 'node:path';
 import type { Variables } from '../../../crdt/compose/variables.ts';
 import type { DesiredInput, ProjectInput } from '../../compose/file-input.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { plainName } from '../../../crdt/compose/project-name.ts';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
 import { projectDirectory } from './project-directory.ts';

@@ -1,7 +1,7 @@
 /** Compares the images in the Docker on the user's machine with those that a context's cluster can get without it. */
 import { spawnSync } from 'node:child_process';
 import { progressHooks } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import type { ImagesFound } from '../../answers/apply.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';
 

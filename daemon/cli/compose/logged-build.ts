@@ -4,7 +4,7 @@ import { Masker } from '../../base/masker.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { BuildLog } from '../../projects/build-log.ts';
 import type { Params } from '../client.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function withBuildLog<T>(
   run: Run,

@@ -13,7 +13,7 @@ import type { Hash } from '../../../crdt/ids.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { exportImage } from '../../../plugins/docker/images/image-export.ts';
 import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
 import { sendStream } from '../../compose/send-blob.ts';
 

@@ -7,7 +7,7 @@ import {
   type DuplexCall,
   type Params,
 } from '../client.ts';
-import { plainText } from '../plain-text.ts';
+import { plainText } from '../../commands/plain-text.ts';
 import type { Terminal } from '../terminal.ts';
 import { type Connection, connectTo, identify } from './connection.ts';
 import { type Context, type ContextHost, updateContexts } from './saved.ts';

@@ -3,7 +3,7 @@
  * another location.
  */
 import type { ApplyAnswer } from '../../answers/desired.ts';
-import { askForConfirmation } from '../confirm.ts';
+import { askForConfirmation } from '../../commands/confirm.ts';
 import { desiredInput } from '../desired-input.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
 import {
@@ -14,9 +14,9 @@ import {
   previewFile,
   printNotes,
 } from '../file-call.ts';
-import { plainText } from '../plain-text.ts';
+import { plainText } from '../../commands/plain-text.ts';
 import type { Params } from '../client.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { definedFields } from '../../base/defined.ts';

@@ -1,5 +1,5 @@
 /** Implements `trellis completion SHELL`, which prints a script that calls `trellis __complete` on every Tab press. */
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { usageError } from '../args.ts';
 
 export async function run({ params, terminal }: Run): Promise<void> {

@@ -11,9 +11,9 @@ import {
 } from '../contexts/saved.ts';
 import { relay } from '../contexts/ssh.ts';
 import { readFileText } from '../desired-input.ts';
-import { listView } from '../layout.ts';
+import { listView } from '../../commands/layout.ts';
 import { show } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 const hostsMax = 10;
 

@@ -3,11 +3,11 @@ import { definedFields } from '../../base/defined.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { warningMark } from '../../answers/wire.ts';
 import type { DeploymentOutput } from '../../answers/deployment.ts';
-import { askForConfirmation } from '../confirm.ts';
-import { when } from '../layout.ts';
-import { plainText } from '../plain-text.ts';
+import { askForConfirmation } from '../../commands/confirm.ts';
+import { when } from '../../commands/layout.ts';
+import { plainText } from '../../commands/plain-text.ts';
 import { progressHooks, show } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const { client, terminal, params } = run;

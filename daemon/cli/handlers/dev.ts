@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ClusterError } from '../../base/errors.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const main = fileURLToPath(new URL('../../../bootstrap/local-cluster/dev.ts', import.meta.url));

@@ -2,7 +2,7 @@
 import { desiredInput } from '../desired-input.ts';
 import { callWithFile, printNotes } from '../file-call.ts';
 import { show } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const input = await desiredInput(run, { isNeeded: true });

@@ -14,7 +14,7 @@ import type { DoctorAnswer } from '../../answers/doctor.ts';
 import { programsCheck } from '../../health/doctor/doctor-programs.ts';
 import { resolvePaths } from '../../base/paths.ts';
 import { callOperation, show } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { bad, good, warn, type CheckResult } from '../../health/doctor/check-result.ts';
 
 const limitMs = 5_000;

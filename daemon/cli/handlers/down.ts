@@ -5,14 +5,14 @@
  */
 import { ClusterError, refuse } from '../../base/errors.ts';
 import { findSources } from '../../operations/projects/find-sources.ts';
-import { askForConfirmation } from '../confirm.ts';
+import { askForConfirmation } from '../../commands/confirm.ts';
 import { desiredInput } from '../desired-input.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
 import { applyFile, printNotes } from '../file-call.ts';
-import { plainText } from '../plain-text.ts';
+import { plainText } from '../../commands/plain-text.ts';
 import { progressHooks, show } from '../show.ts';
-import type { Run } from '../spec.ts';
-import type { CallParams } from '../../operations/call.ts';
+import type { Run } from '../../commands/spec.ts';
+import type { CallParams } from '../../commands/call.ts';
 import { notFound } from '../../base/only-match.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 

@@ -3,12 +3,12 @@
  * shows everything that happened near a given time.
  */
 import type { EventRow } from '../../answers/overview.ts';
-import { plainData } from '../plain-text.ts';
+import { plainData } from '../../commands/plain-text.ts';
 import { progressHooks, show } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { count } from '../../../crdt/listed.ts';
-import { maxFlag } from '../flags.ts';
-import { state, when } from '../layout.ts';
+import { maxFlag } from '../../commands/flags.ts';
+import { state, when } from '../../commands/layout.ts';
 import type { Style } from '../terminal.ts';
 import { usageError } from '../args.ts';
 

@@ -8,9 +8,9 @@
 import type { OutputChunk, ExecAnswer } from '../../answers/wire.ts';
 import { ClusterError } from '../../base/errors.ts';
 import type { DuplexCall } from '../client.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { terminalSize } from '../terminal.ts';
-import type { CallParams } from '../../operations/call.ts';
+import type { CallParams } from '../../commands/call.ts';
 import { show } from '../show.ts';
 
 const scripts: Readonly<Record<string, string>> = {

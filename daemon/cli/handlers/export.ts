@@ -1,6 +1,6 @@
 /** Implements `trellis export`, which prints the desired state as a file, or as one JSON value with `--json`. */
 import { show, callOperation } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const format = run.options.isJson ? 'json' : (run.params['format'] ?? 'yaml');

@@ -4,9 +4,9 @@
  * a database.
  */
 import { ClusterError } from '../../base/errors.ts';
-import { askForConfirmation, dryRun } from '../confirm.ts';
+import { askForConfirmation, dryRun } from '../../commands/confirm.ts';
 import { show, callOperation } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const { command, params, terminal } = run;

@@ -13,7 +13,7 @@ import {
 } from '../../../crdt/kinds/reference.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { columns, wrappedList } from '../help.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { suggest } from '../../base/suggest.ts';
 import type { Style } from '../terminal.ts';
 

@@ -3,7 +3,7 @@
  * prefix, such as services/site/image.
  */
 import { show, callOperation } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const { object, ...params } = run.params;

@@ -1,6 +1,6 @@
 /** Implements `trellis image push`. In a context, it first uploads the image from this machine. */
 import { callOperation, show } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const params = { ...run.params };

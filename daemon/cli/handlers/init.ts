@@ -5,9 +5,9 @@ import type { Params } from '../client.ts';
 import { knownPassphrase, newPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { readTextFile, recoveryIn } from '../passphrase.ts';
 import { show, callOperation } from '../show.ts';
-import type { Run } from '../spec.ts';
-import { clusterCreated } from '../views/cluster.ts';
-import { loginLink } from '../views/operators.ts';
+import type { Run } from '../../commands/spec.ts';
+import { clusterCreated } from '../../commands/views/cluster.ts';
+import { loginLink } from '../../commands/views/operators.ts';
 
 export async function run(run: Run): Promise<void> {
   const { passphraseFile: _, keyFile, recoveryFile, restore, ...params } = run.params;

@@ -3,8 +3,8 @@
  * ready.
  */
 import { progressHooks, callOperation, show } from '../show.ts';
-import type { Run } from '../spec.ts';
-import { invitation } from '../views/cluster.ts';
+import type { Run } from '../../commands/spec.ts';
+import { invitation } from '../../commands/views/cluster.ts';
 
 export async function run(run: Run): Promise<void> {
   const { wait, ...params } = run.params;

@@ -3,8 +3,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { RunRow } from '../../answers/job.ts';
 import type { OutputText } from '../../answers/wire.ts';
 import { show, callOperation } from '../show.ts';
-import type { Run } from '../spec.ts';
-import { resultText } from '../views/jobs.ts';
+import type { Run } from '../../commands/spec.ts';
+import { resultText } from '../../commands/views/jobs.ts';
 
 /** Delay between attempts to open the log stream while the job's container is being created. */
 const retryMs = 250;

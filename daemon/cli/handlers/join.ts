@@ -3,8 +3,8 @@
  * could read it.
  */
 import { readTextFile, readSecretInput } from '../passphrase.ts';
-import type { Run } from '../spec.ts';
-import { joinedCluster } from '../views/cluster.ts';
+import type { Run } from '../../commands/spec.ts';
+import { joinedCluster } from '../../commands/views/cluster.ts';
 import { callOperation, show } from '../show.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import { usageError } from '../args.ts';

@@ -3,9 +3,9 @@
  * messages.
  */
 import type { LiveMessage, LiveRows, Topic } from '../../answers/live.ts';
-import { plainData } from '../plain-text.ts';
+import { plainData } from '../../commands/plain-text.ts';
 import { progressHooks } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const { terminal, options, params } = run;

@@ -15,7 +15,7 @@ import type { FromGuard, GuardReply } from '../../lease/guard-api.ts';
 import type { LockTicket } from '../../answers/lease.ts';
 import { version } from '../../base/version.ts';
 import { GuardConnection } from '../guard-connection.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { systemClock } from '../../base/clock.ts';
 import { unlessFailing } from '../../base/system-calls.ts';

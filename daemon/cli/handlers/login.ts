@@ -1,8 +1,8 @@
 /** Implements `trellis login` and `trellis totp disable`, which ask for the passphrase and, if needed, for a code. */
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { ClusterError, invalid } from '../../base/errors.ts';
-import { loggedIn } from '../views/cluster.ts';
+import { loggedIn } from '../../commands/views/cluster.ts';
 import { callOperation, show } from '../show.ts';
 
 export async function run(run: Run): Promise<void> {

@@ -4,10 +4,10 @@
  */
 import { TextDecoder } from 'node:util';
 import type { OutputChunk, OutputEnd } from '../../answers/wire.ts';
-import { when } from '../layout.ts';
-import { plainText } from '../plain-text.ts';
+import { when } from '../../commands/layout.ts';
+import { plainText } from '../../commands/plain-text.ts';
 import { progressHooks, show } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import type { Style } from '../terminal.ts';
 
 export async function run(run: Run): Promise<number> {

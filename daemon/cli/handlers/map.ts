@@ -6,9 +6,9 @@ import { writeFileSync } from 'node:fs';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
 import type { MapFile } from '../../answers/map.ts';
 import { show, callOperation } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { count } from '../../../crdt/listed.ts';
-import { mapText } from '../views/map.ts';
+import { mapText } from '../../commands/views/map.ts';
 
 export async function run(run: Run): Promise<void> {
   const { output, ...params } = run.params;

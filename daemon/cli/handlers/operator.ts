@@ -8,9 +8,13 @@ import {
   recoveryIn,
   readSecretInput,
 } from '../passphrase.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { ClusterError, invalid } from '../../base/errors.ts';
-import { operatorEntered, passphraseChanged, adminRecovered } from '../views/operators.ts';
+import {
+  operatorEntered,
+  passphraseChanged,
+  adminRecovered,
+} from '../../commands/views/operators.ts';
 import { callOperation, show } from '../show.ts';
 
 export async function run(run: Run): Promise<void> {

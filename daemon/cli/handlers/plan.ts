@@ -4,7 +4,7 @@
  */
 import { composeDirectory, desiredInput } from '../desired-input.ts';
 import { previewFile, printNotes } from '../file-call.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const input = await desiredInput(run, { isNeeded: false });

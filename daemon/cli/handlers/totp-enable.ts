@@ -2,7 +2,7 @@
 import type { TotpEnabled } from '../../answers/operator.ts';
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { callOperation, show } from '../show.ts';
-import type { Run } from '../spec.ts';
+import type { Run } from '../../commands/spec.ts';
 import { usageError } from '../args.ts';
 
 export async function run(run: Run): Promise<void> {

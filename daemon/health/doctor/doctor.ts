@@ -20,7 +20,7 @@ import { hostFactOf } from '../../operations/hosts/host-rows.ts';
 import type { Operation, OperationContext } from '../../operations/operation.ts';
 import { serviceProblems } from '../alerts/service-problems.ts';
 import type { HostTools } from '../../operations/tools.ts';
-import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
+import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../../operations/handle.ts';
 import { dataDiskFault, pathsOf } from '../alerts/host-faults.ts';
 import {
@@ -41,7 +41,7 @@ import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { protectionCheck } from '../protection/problems.ts';
 import { protectionOf } from '../protection/protection.ts';
 import { worldOf } from '../../operations/leases/lease-view.ts';
-import { callOf } from '../../operations/call.ts';
+import { callOf } from '../../commands/call.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
 const checkTimeoutMs = 5_000;

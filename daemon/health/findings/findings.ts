@@ -39,8 +39,8 @@ import {
 import { type Finding, sentenceOf } from '../../answers/finding.ts';
 import { keyOf, objectRefs } from '../../base/problem.ts';
 import { compareText } from '../../../crdt/codec.ts';
-import { withEnv } from '../../cli/env-hints.ts';
-import { commands } from '../../cli/table.ts';
+import { withEnv } from '../../commands/env-hints.ts';
+import { commands } from '../../commands/table.ts';
 import { isBefore } from '../../../crdt/environments.ts';
 import { formatCauses } from '../services/service-states.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';

@@ -9,9 +9,9 @@ import { nodeOf, type Operation } from '../operation.ts';
 import { auditedParams } from './audited-params.ts';
 import type { AuditRow, StrangerRow } from '../../answers/cluster.ts';
 import type { HostTools } from '../tools.ts';
-import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
+import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';
 import { handle } from '../handle.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 
 /** The entries whose parameters the daemon chooses, so that they contain no input of a command. */
 const daemonEntries = new Set([

@@ -20,12 +20,12 @@ import {
   nonMemberAddresses,
 } from '../../health/doctor/doctor-host.ts';
 import { leaveOperation } from './leave.ts';
-import { clusterCommands } from '../../cli/commands/cluster.ts';
-import { monitoringCommands } from '../../cli/commands/monitoring.ts';
+import { clusterCommands } from '../../commands/core/cluster.ts';
+import { monitoringCommands } from '../../commands/core/monitoring.ts';
 import { isIP } from 'node:net';
 import { findHost } from '../find-host.ts';
 import { until } from '../until.ts';
-import { hostCommands, reconnectMsMax } from '../../cli/commands/hosts.ts';
+import { hostCommands, reconnectMsMax } from '../../commands/core/hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 

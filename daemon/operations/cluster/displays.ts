@@ -4,7 +4,7 @@ import { handle } from '../handle.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { refuseRemoved, sessionOf, type Operation } from '../operation.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
-import { operatorCommands } from '../../cli/commands/operators.ts';
+import { operatorCommands } from '../../commands/core/operators.ts';
 
 export interface DisplayDeps {
   readonly lifecycle: Lifecycle;

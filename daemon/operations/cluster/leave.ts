@@ -2,7 +2,7 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { clusterCommands } from '../../cli/commands/cluster.ts';
+import { clusterCommands } from '../../commands/core/cluster.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { ownSoleCopies, refuseToLeave } from './leave-check.ts';
 import type { NodeApi } from '../../node-api.ts';

@@ -4,7 +4,7 @@ import type { PathContents } from '../../../plugins/storage-api.ts';
 import { asClusterError } from '../../base/errors.ts';
 import { runOn } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 
 /** Maximum number of hosts to query. For a larger role, the first hosts by name are used. */
 const hostsMax = 64;

@@ -25,7 +25,7 @@ import { apply, planFile, prepare } from './run-apply.ts';
 import { valueParam } from './file-edits.ts';
 import { withSettings } from '../projects/project-settings.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { desiredCommands } from '../../cli/commands/desired.ts';
+import { desiredCommands } from '../../commands/core/desired.ts';
 import { changesOf, foreignFields, namesOf, withOldTextHidden } from './apply-notes.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../base/time-zones.ts';

@@ -11,7 +11,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import { nodeOf, type Operation } from '../operation.ts';
 import { projectResources } from '../projects/project-resources.ts';
 import { handle } from '../handle.ts';
-import { desiredCommands } from '../../cli/commands/desired.ts';
+import { desiredCommands } from '../../commands/core/desired.ts';
 
 export const exportOperations: readonly Operation[] = [
   handle(desiredCommands.export, async (context, given) => {

@@ -1,6 +1,6 @@
 /** Builds the errors for a rejected desired state file, with a message for users and all error locations for scripts. */
 import type { StaleField } from '../../../crdt/file/apply-result.ts';
-import { composeFieldPath, isDerivedField } from '../../compose/field-names.ts';
+import { composeFieldPath, isDerivedField } from '../../commands/views/compose-field-names.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { segmentsOf } from '../../../crdt/document/leaves.ts';
 import { andMore } from '../../../crdt/listed.ts';

@@ -6,12 +6,12 @@
 import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { z } from 'zod';
-import { containerCommands } from '../../cli/commands/containers.ts';
+import { containerCommands } from '../../commands/core/containers.ts';
 import { reasonOf, invalid } from '../../base/errors.ts';
 import { nodeOf, type Operation, type OperationContext, type StreamIo } from '../operation.ts';
 import type { ClientLine } from '../../answers/wire.ts';
 import { handle } from '../handle.ts';
-import { desiredCommands } from '../../cli/commands/desired.ts';
+import { desiredCommands } from '../../commands/core/desired.ts';
 import { open } from 'node:fs/promises';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';

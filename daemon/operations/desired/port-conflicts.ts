@@ -30,7 +30,7 @@ import { sshPort, type OwnPorts, type SshHosts } from './file-reading.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
 import { entryOf, nodeAt } from '../../../crdt/compose/nodes.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 import { leaseTopic } from '../../exclusive/facts.ts';
 
 interface Views {

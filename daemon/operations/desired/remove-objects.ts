@@ -13,7 +13,7 @@ import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { newFileErrors } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { handle } from '../handle.ts';
-import { serviceCommands } from '../../cli/commands/services.ts';
+import { serviceCommands } from '../../commands/core/services.ts';
 import { notFound } from '../../base/only-match.ts';
 
 type Removed = 'service' | 'file' | 'storage';

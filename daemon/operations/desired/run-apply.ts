@@ -10,7 +10,7 @@ import type { PlanAnswer } from '../../answers/edit.ts';
 import { permissionWarnings } from '../edit-document.ts';
 import { yieldToEventLoop } from '../yielding.ts';
 import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
-import { waitMsDefault } from '../../cli/flags.ts';
+import { waitMsDefault } from '../../commands/flags.ts';
 import { countdown, waitForSpread } from '../until.ts';
 import {
   hasRegistry,

@@ -19,7 +19,7 @@ import { editAndPlan, isPlanStale } from '../planning/planning.ts';
 import { quorumOf, votersOf, forceCommand, lostMajority } from './quorum.ts';
 import { chooseVoters, twoHostChoices, namesIn, distinct } from './voters.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { leaseCommands as commands } from '../../cli/commands/leases.ts';
+import { leaseCommands as commands } from '../../commands/core/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { leaseFactsOf } from '../../exclusive/reported-leases.ts';
 import { envMembers } from '../../exclusive/members.ts';
@@ -27,7 +27,7 @@ import { approvalSetting } from '../planning/approval-setting.ts';
 import type { EnvSetting } from '../operation-hooks.ts';
 import { editSettings, parseWindowSetting } from './edit-settings.ts';
 import { assertExists, isHome, mayView } from './access.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 import { settingPut } from '../edit-document.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;

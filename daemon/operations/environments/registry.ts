@@ -12,7 +12,7 @@ import {
 } from '../../../crdt/environments.ts';
 import { firstLevel, knownLevel, newEnvironmentPuts } from '../../../crdt/levels.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { environmentCommands as commands } from '../../cli/commands/environments.ts';
+import { environmentCommands as commands } from '../../commands/core/environments.ts';
 import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { editDocument } from '../edit-document.ts';

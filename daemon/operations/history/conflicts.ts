@@ -11,7 +11,7 @@ import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { handle } from '../handle.ts';
-import { desiredCommands } from '../../cli/commands/desired.ts';
+import { desiredCommands } from '../../commands/core/desired.ts';
 import { isSecret, shownValue } from './history-changes.ts';
 import { onlyMatch } from '../../base/only-match.ts';
 import { assertLatest } from '../environments/access.ts';

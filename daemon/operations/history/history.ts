@@ -20,7 +20,7 @@ import {
 } from './revert-edit.ts';
 import { createYielder } from '../yielding.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { desiredCommands } from '../../cli/commands/desired.ts';
+import { desiredCommands } from '../../commands/core/desired.ts';
 import { newProblems } from '../planning/plan-after.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { resumeLaterStorage } from '../data/resumed-storage.ts';

@@ -11,7 +11,7 @@ import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecy
 import { editAndPlan } from '../planning/planning.ts';
 import { revertible } from './revertible.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { operatorCommands } from '../../cli/commands/operators.ts';
+import { operatorCommands } from '../../commands/core/operators.ts';
 import { refuse } from '../../base/errors.ts';
 import { notFound } from '../../base/only-match.ts';
 

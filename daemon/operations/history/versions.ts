@@ -4,7 +4,7 @@ import { rolledBackPointer } from '../../../crdt/file/apply-file.ts';
 import { namesIn } from '../../../crdt/file/project-origin.ts';
 import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import { isFileLeaf, isProblem, objectInFile } from '../../../crdt/kinds/object.ts';
-import { serviceCommands } from '../../cli/commands/services.ts';
+import { serviceCommands } from '../../commands/core/services.ts';
 import { refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { compare, parse, parseOriginalText } from '../desired/compare-file.ts';
@@ -14,7 +14,7 @@ import { envDoc, nodeOf, type Operation, type OperationContext } from '../operat
 import { viewAfter } from '../planning/plan-after.ts';
 import { previewData, restoreData, runningIn } from '../../projects/restore-data.ts';
 import { rollbackTarget } from '../../projects/rollback-target.ts';
-import { formatUnusedFiles } from '../desired/format-notes.ts';
+import { formatUnusedFiles } from '../../commands/views/format-notes.ts';
 import { workPuts } from '../services/service-change.ts';
 import { warningMark } from '../../answers/wire.ts';
 import { compareDefinitions } from './compare-definitions.ts';

@@ -5,7 +5,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { hostCommands } from '../../cli/commands/hosts.ts';
+import { hostCommands } from '../../commands/core/hosts.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
 import { neededBlobs, replicaHostsOf } from '../../member/blob-replicas.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -18,7 +18,7 @@ import { until } from '../until.ts';
 import { formatRemaining } from './remaining-instances.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 
 /** Whether the host runs nothing, and has examined its volumes since their containers were removed. */
 export function isVacant(node: NodeApi, host: HostView): boolean {

@@ -12,7 +12,7 @@ import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type RequestedMoves } from '../planning/planning.ts';
 import { assertNothingBound } from '../services/host-bound-services.ts';
 import { waitForServices } from '../services/waiting.ts';
-import { waitMsDefault } from '../../cli/flags.ts';
+import { waitMsDefault } from '../../commands/flags.ts';
 import { countdown, until, waitAtMost } from '../until.ts';
 import type { DrainAnswer, LeftWork } from '../../answers/host.ts';
 import { hostFactOf, hostState, instancesOf } from './host-rows.ts';
@@ -25,7 +25,7 @@ import {
 } from './remaining-instances.ts';
 import { liveInstances, isInstanceReady } from './live-instances.ts';
 import { waitForHost } from './wait.ts';
-import { hostCommands } from '../../cli/commands/hosts.ts';
+import { hostCommands } from '../../commands/core/hosts.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { serviceStatuses } from '../../health/services/service-rows.ts';
 import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';

@@ -9,8 +9,8 @@ import { handle } from '../handle.ts';
 import { runOn } from '../find-host.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
-import { hostCommands } from '../../cli/commands/hosts.ts';
-import { callOf } from '../call.ts';
+import { hostCommands } from '../../commands/core/hosts.ts';
+import { callOf } from '../../commands/call.ts';
 
 export const partsMax = 64;
 const partCharsMax = 4_096;

@@ -17,12 +17,12 @@ import type {
 } from '../../answers/load.ts';
 import { findService } from '../services/named-service.ts';
 import type { HostTools } from '../tools.ts';
-import { hostCommands } from '../../cli/commands/hosts.ts';
-import { serviceCommands } from '../../cli/commands/services.ts';
+import { hostCommands } from '../../commands/core/hosts.ts';
+import { serviceCommands } from '../../commands/core/services.ts';
 import { isHome } from '../environments/access.ts';
 import { metricsKey } from '../../load/metrics-service.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { callOf, type TypedCall } from '../call.ts';
+import { callOf, type TypedCall } from '../../commands/call.ts';
 import { instancesOf } from './host-rows.ts';
 
 export function loadOperations(tools: HostTools): readonly Operation[] {

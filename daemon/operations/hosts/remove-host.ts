@@ -3,7 +3,7 @@ import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import type { hostCommands } from '../../cli/commands/hosts.ts';
+import type { hostCommands } from '../../commands/core/hosts.ts';
 import { hasHeardFromOthers } from '../../member/first-contact.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';

@@ -16,7 +16,7 @@ import { findHost, selfHost } from '../find-host.ts';
 import { objectIds } from '../object-ids.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { hostCommands } from '../../cli/commands/hosts.ts';
+import { hostCommands } from '../../commands/core/hosts.ts';
 import { hostRolePut, newRolePuts } from './first-role.ts';
 import { approvedInputs } from '../planning/approval.ts';
 import { compatibleRoles, roleConflict } from './role-conflicts.ts';

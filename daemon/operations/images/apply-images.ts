@@ -20,7 +20,7 @@ import { dependentsOf } from '../services/dependents.ts';
 import { platformWarnings, refuseUnrunnable } from './image-hosts.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import type { ImageEntry } from '../../../crdt/objects.ts';
-import { imagePattern } from '../../cli/commands/containers.ts';
+import { imagePattern } from '../../commands/core/containers.ts';
 import { isContainer } from '../../../crdt/containers/host-services.ts';
 
 /**

@@ -16,7 +16,7 @@ import { tryDocument, settingPut } from '../edit-document.ts';
 import { pushImage, putOf } from './image.ts';
 import { haveMixedArchitectures, hostsFor, refuseUnrunnable, versionLevel } from './image-hosts.ts';
 import { reportStep } from '../progress.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 
 export interface ImportedImages {
   /** The images that were added to the cluster or updated in it. */

@@ -17,9 +17,9 @@ import { handle } from '../handle.ts';
 import { isPushedImage, pushedOrigin } from '../../../crdt/settings.ts';
 import { envDoc, nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
-import { containerCommands } from '../../cli/commands/containers.ts';
+import { containerCommands } from '../../commands/core/containers.ts';
 import { reportStep } from '../progress.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 import { definedFields } from '../../base/defined.ts';
 
 const platformLevel = 4;

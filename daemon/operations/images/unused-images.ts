@@ -12,7 +12,7 @@ import { editDocument } from '../edit-document.ts';
 import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan } from '../planning/planning.ts';
-import { containerCommands } from '../../cli/commands/containers.ts';
+import { containerCommands } from '../../commands/core/containers.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { createYielder } from '../yielding.ts';
 import { notFound } from '../../base/only-match.ts';

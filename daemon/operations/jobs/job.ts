@@ -10,7 +10,7 @@ import { findService } from '../services/named-service.ts';
 import { until } from '../until.ts';
 import type { JobHistory, RunRow } from '../../answers/job.ts';
 import { withoutRuns, jobsOf, waitingMessage } from './job-rows.ts';
-import { jobCommands } from '../../cli/commands/jobs.ts';
+import { jobCommands } from '../../commands/core/jobs.ts';
 import { notFound } from '../../base/only-match.ts';
 
 export const jobOperations: readonly Operation[] = [

@@ -18,11 +18,11 @@ import {
   type LeaseWorld,
 } from './lease-view.ts';
 import { reportDetail, reportStep } from '../progress.ts';
-import type { TypedCall } from '../call.ts';
+import type { TypedCall } from '../../commands/call.ts';
 import { waitAtMost } from '../until.ts';
 import { z } from 'zod';
 import { leaseLimits } from '../../lease/model.ts';
-import type { leaseCommands } from '../../cli/commands/leases.ts';
+import type { leaseCommands } from '../../commands/core/leases.ts';
 import type { ParamsOf } from '../handle.ts';
 import { onlyMatch } from '../../base/only-match.ts';
 

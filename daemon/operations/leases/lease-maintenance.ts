@@ -29,9 +29,9 @@ import {
 import { until } from '../until.ts';
 import { yieldNote } from './yielded-hosts.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { leaseCommands as commands } from '../../cli/commands/leases.ts';
+import { leaseCommands as commands } from '../../commands/core/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 
 const parkParams = { name: leaseParams.name.optional() };
 

@@ -40,9 +40,9 @@ import {
 import { rescue, rescueOf, rescuePlan, promoteLocalReplica } from './promote-replica.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
-import { leaseCommands as commands } from '../../cli/commands/leases.ts';
+import { leaseCommands as commands } from '../../commands/core/leases.ts';
 import { handle } from '../handle.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { reportStep } from '../progress.ts';

@@ -11,7 +11,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { gateOf } from '../../plan/leases/leases.ts';
 import { nodeOf, type Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
-import { leaseCommands } from '../../cli/commands/leases.ts';
+import { leaseCommands } from '../../commands/core/leases.ts';
 import { handle } from '../handle.ts';
 import { envHosts } from '../../exclusive/input.ts';
 

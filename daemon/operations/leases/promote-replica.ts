@@ -16,7 +16,7 @@ import {
   type HostReplica,
   type LostPrimary,
 } from '../data/storage-copies.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 
 export interface Rescue {
   readonly lost: LostPrimary;

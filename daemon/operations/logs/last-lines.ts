@@ -7,7 +7,7 @@ import type { InstanceRow } from '../../answers/service.ts';
 import { findHost, runOn } from '../find-host.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import type { OutputChunk } from '../../answers/wire.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 import { noInput } from '../wire-lines.ts';
 
 const linesMax = 10;

@@ -41,10 +41,10 @@ import type {
   LogOptions,
   ExecSession,
 } from '../../../plugins/container-runtime.ts';
-import { containerCommands } from '../../cli/commands/containers.ts';
+import { containerCommands } from '../../commands/core/containers.ts';
 import { runtimeOf } from '../images/image.ts';
 import { isApprovalOn, reportBypass } from '../planning/approval.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 import { noInput } from '../wire-lines.ts';
 import { notFound } from '../../base/only-match.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';

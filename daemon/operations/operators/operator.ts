@@ -8,8 +8,8 @@ import { refuseRemoved, sessionOf, type Caller, type Operation } from '../operat
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import { loginsOperations, type TokenIssuer } from './logins.ts';
 import { shownOnce, passphraseParam } from './operators.ts';
-import { clusterCommands } from '../../cli/commands/cluster.ts';
-import { operatorCommands } from '../../cli/commands/operators.ts';
+import { clusterCommands } from '../../commands/core/cluster.ts';
+import { operatorCommands } from '../../commands/core/operators.ts';
 import type { EditSession } from '../../node-api.ts';
 import type { LoginAnswer } from '../../answers/operator.ts';
 import { linkMsMax, LoginLinks } from '../../trust/login-links.ts';

@@ -25,7 +25,7 @@ import {
 } from '../cluster/lifecycle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { revertOperation } from '../history/revert.ts';
-import { operatorCommands } from '../../cli/commands/operators.ts';
+import { operatorCommands } from '../../commands/core/operators.ts';
 import { count } from '../../../crdt/listed.ts';
 import { ttlParam } from '../cluster/host-params.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';

@@ -4,7 +4,7 @@ import { equalBytes } from '../../../crdt/codec.ts';
 import { clusterDoc } from '../../../crdt/environments.ts';
 import { hex } from '../../../crdt/ids.ts';
 import { seal, type OperatorRecord } from '../../../crdt/records.ts';
-import { totpCommands as commands } from '../../cli/commands/totp.ts';
+import { totpCommands as commands } from '../../commands/core/totp.ts';
 import type { TotpSetup, TotpStatus } from '../../answers/operator.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
 import type { EditSession, NodeApi } from '../../node-api.ts';

@@ -9,7 +9,7 @@ import { memberOf, sessionOf, nodeOf } from '../operation.ts';
 import type { AlertRow, AlertAckAnswer } from '../../answers/overview.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { situationOf } from '../../health/situation.ts';
-import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
+import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { onlyMatch } from '../../base/only-match.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';

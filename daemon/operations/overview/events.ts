@@ -6,7 +6,7 @@ import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext, type StreamIo } from '../operation.ts';
 import { ioOf } from '../logs/logs.ts';
 import { timeParam, parseTime } from '../time-param.ts';
-import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
+import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { invalid } from '../../base/errors.ts';
 

@@ -13,7 +13,7 @@ import { withValuesHidden } from '../history/conflicts.ts';
 import { ioOf } from '../logs/logs.ts';
 import { RowCache } from '../row-cache.ts';
 import { situationOf, type Situation } from '../../health/situation.ts';
-import { monitoringCommands as commands, liveTopics } from '../../cli/commands/monitoring.ts';
+import { monitoringCommands as commands, liveTopics } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { ProjectFilter } from '../../live/project-filter.ts';
 

@@ -14,7 +14,7 @@ import { layoutMap, mapPages } from '../../map/layout.ts';
 import { renderSvg } from '../../map/svg.ts';
 import { yieldToEventLoop } from '../yielding.ts';
 import { memberOf, type Operation, type OperationContext } from '../operation.ts';
-import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
+import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';

@@ -15,10 +15,10 @@ import { eventRows } from './events.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import { timeParam, parseTime } from '../time-param.ts';
 import { rowOf } from '../history/past-edits.ts';
-import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
+import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { isHome } from '../environments/access.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
 
 const spanMsMax = 400 * 86_400_000;

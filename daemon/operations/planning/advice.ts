@@ -17,13 +17,13 @@ import { nodeOf, sessionOf, type Operation, type OperationContext } from '../ope
 import { yieldToEventLoop } from '../yielding.ts';
 import { propose, makePlan, commit, refuseOtherPlan, type Proposal } from './planning.ts';
 import { handle } from '../handle.ts';
-import { adviceCommands } from '../../cli/commands/advice.ts';
+import { adviceCommands } from '../../commands/core/advice.ts';
 import type { AdviceAnswer, PlanAnswer } from '../../answers/edit.ts';
 import type { Plan, PlanHost } from '../../../crdt/plan.ts';
 import { listed, firstOf } from '../../../crdt/listed.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
 import { formatMoves, spreadOut } from '../../plan/placement/rebalancing.ts';
-import { desiredCommands } from '../../cli/commands/desired.ts';
+import { desiredCommands } from '../../commands/core/desired.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { reportStep } from '../progress.ts';

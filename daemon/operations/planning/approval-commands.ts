@@ -1,6 +1,6 @@
 /** `trellis plan approve` and `trellis plan withdraw`. */
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { approvalCommands as commands } from '../../cli/commands/approval.ts';
+import { approvalCommands as commands } from '../../commands/core/approval.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { waitForPlan } from '../desired/apply.ts';

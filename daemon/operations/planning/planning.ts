@@ -37,7 +37,7 @@ import { waitForSpread } from '../until.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
 import { dataChangesOf } from '../../projects/data-changes.ts';
-import { stepLines } from './format-steps.ts';
+import { stepLines } from '../../commands/views/format-steps.ts';
 import { isApprovalOn, isFreeze, needsApproval, requestApproval } from './approval.ts';
 import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
 import {

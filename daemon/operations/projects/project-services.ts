@@ -17,7 +17,7 @@ import {
 import { projectState } from '../../health/services/health-classes.ts';
 import { serviceStates } from '../../health/services/service-states.ts';
 import type { ProjectRow } from '../../answers/project.ts';
-import { serviceCommands } from '../../cli/commands/services.ts';
+import { serviceCommands } from '../../commands/core/services.ts';
 import { changeServices, workPuts } from '../services/service-change.ts';
 import { servicesOfProject } from '../services/named-service.ts';
 import { notFound } from '../../base/only-match.ts';

@@ -34,7 +34,7 @@ import { importsOf } from './project-imports.ts';
 import { projectResources } from './project-resources.ts';
 import { variablesRow } from './project-settings.ts';
 import { roleRows } from '../hosts/role.ts';
-import { serviceCommands } from '../../cli/commands/services.ts';
+import { serviceCommands } from '../../commands/core/services.ts';
 import { isHome } from '../environments/access.ts';
 import { waitAtMost } from '../until.ts';
 

@@ -23,7 +23,7 @@ import { dataWarningOf } from '../../health/services/rollout-progress.ts';
 import { warningMark } from '../../answers/wire.ts';
 import { changeServices } from './service-change.ts';
 import { asPlanned, restorePreviousPuts } from '../desired/file-edits.ts';
-import { serviceCommands } from '../../cli/commands/services.ts';
+import { serviceCommands } from '../../commands/core/services.ts';
 import { refuse } from '../../base/errors.ts';
 
 export const rollbackOperations: readonly Operation[] = [

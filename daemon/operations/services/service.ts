@@ -24,7 +24,7 @@ import {
   serviceStates,
   withServiceState,
 } from '../../health/services/service-states.ts';
-import { serviceCommands } from '../../cli/commands/services.ts';
+import { serviceCommands } from '../../commands/core/services.ts';
 import { findHost } from '../find-host.ts';
 import { allAwaitedFiles } from '../../health/services/awaited-files.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';

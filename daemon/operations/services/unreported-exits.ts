@@ -6,7 +6,7 @@ import type { InstanceRow } from '../../answers/service.ts';
 import { askHosts } from '../ask-hosts.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
-import { callOf } from '../call.ts';
+import { callOf } from '../../commands/call.ts';
 import { isOnline } from '../../../crdt/model.ts';
 
 /** How long to wait for a busy host. If it does not respond or runs an older release, its last published status is used. */

@@ -24,7 +24,7 @@ import { alertsOfAll, serviceAlertKind } from '../../health/alerts/alert.ts';
 import { hasWarning, isServiceHealthy } from '../../health/services/health-classes.ts';
 import { isStillCreating } from '../../../crdt/older-reasons.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { waitMsDefault } from '../../cli/flags.ts';
+import { waitMsDefault } from '../../commands/flags.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */

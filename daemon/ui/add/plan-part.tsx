@@ -1,5 +1,5 @@
 /** The parts that all forms for adding or editing services share: the plan, and the buttons that compute and apply it. */
-import { composeFieldPath } from '../../compose/field-names.ts';
+import { composeFieldPath } from '../../commands/views/compose-field-names.ts';
 import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer } from '../../answers/desired.ts';
 import { missingPermission } from '../data/permissions.ts';
@@ -15,7 +15,7 @@ import {
   formatUnusedFiles,
   splitNetworkGroups,
   formatUnseenImage,
-} from '../../operations/desired/format-notes.ts';
+} from '../../commands/views/format-notes.ts';
 import {
   briefNotes,
   briefPlan,
@@ -23,7 +23,7 @@ import {
   describeHandling,
   describeSurvival,
   type ProjectReport,
-} from '../../compose/project-report.ts';
+} from '../../commands/views/project-report.ts';
 import { at, go } from '../route.ts';
 import { missingIn } from './secrets.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';

@@ -8,7 +8,7 @@ import {
   type OperationName,
   type Params,
 } from '../client/api.ts';
-import type { AnswerTo } from '../../operations/call.ts';
+import type { AnswerTo } from '../../commands/call.ts';
 import { root } from './base-path.ts';
 import { end, session } from './session.ts';
 import { selectedEnv } from './environment.ts';

@@ -5,7 +5,7 @@
 import { count } from '../../../crdt/listed.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import type { PlanAnswer } from '../../answers/edit.ts';
-import { stepVerb } from '../../operations/planning/format-steps.ts';
+import { stepVerb } from '../../commands/views/format-steps.ts';
 import { Badge, Warning, Warnings } from './status.tsx';
 import { capitalize, capitalizeMessage, sentence } from './format.ts';
 import { Table } from './page.tsx';

@@ -1,6 +1,6 @@
 /** Creates the command that joins a new host to the cluster, and shows that host's progress. */
 import { useSignal } from '@preact/signals';
-import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
+import { formatInviteProgress } from '../../commands/views/format-invite-progress.ts';
 import type { InviteAnswer, InvitedHost } from '../../answers/invite.ts';
 import { Problem, StatusIcon, Warning, Warnings } from '../parts/status.tsx';
 import { Field, bound, submitting, wordsOf, Switch } from '../parts/forms.tsx';

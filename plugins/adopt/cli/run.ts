@@ -1,6 +1,6 @@
 /** Implements `trellis adopt` and `trellis eject`. */
 import { resolve } from 'node:path';
-import { recordTable } from '../../../daemon/cli/layout.ts';
+import { recordTable } from '../../../daemon/commands/layout.ts';
 import { askForConfirmation, callOperation, plainText, show } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 

@@ -1,6 +1,6 @@
 /** Formats the output of the `repository` and `backup` commands. */
 import { count, listed } from '../../../crdt/listed.ts';
-import { recordTable } from '../../../daemon/cli/layout.ts';
+import { recordTable } from '../../../daemon/commands/layout.ts';
 import { edited, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';

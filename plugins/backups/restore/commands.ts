@@ -1,6 +1,6 @@
 /** `trellis backup restore`, and the operation that runs it on the storage's host. */
 import { command, section, typed } from '../../../daemon/sdk/commands.ts';
-import { dryRunFlag, mutation, stringFlag } from '../../../daemon/cli/flags.ts';
+import { dryRunFlag, mutation, stringFlag } from '../../../daemon/commands/flags.ts';
 import type { BackupRow } from '../answers.ts';
 
 export interface RestoreAnswer {
@@ -78,7 +78,7 @@ export const restoreCommands = section('leases', {
     answer: typed<RestoreAnswer>(),
     view: restoreSummary,
     confirm: async (run) => {
-      const { dryRun } = await import('../../../daemon/cli/confirm.ts');
+      const { dryRun } = await import('../../../daemon/commands/confirm.ts');
       const { plan = [], backup } = (await dryRun(run)) as RestoreAnswer;
       // Otherwise a backup that finishes while the prompt is shown would become `latest`.
       return { lines: plan, params: { from: backup.id, repository: backup.repository } };

@@ -1,6 +1,6 @@
 /** Formats the output of the `check` commands. */
 import { firstOf } from '../../../crdt/listed.ts';
-import { ago, recordTable, state, table } from '../../../daemon/cli/layout.ts';
+import { ago, recordTable, state, table } from '../../../daemon/commands/layout.ts';
 import type { Run, ToConfirm, ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { CheckDiff, CheckList, CheckRunAnswer } from '../answers.ts';
 import { formatChange, groupHosts, kindOf, marks, shorten } from '../format.ts';

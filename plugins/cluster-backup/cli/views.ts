@@ -1,6 +1,6 @@
 /** Formats the output of the plugin's commands. */
 import { count, listed } from '../../../crdt/listed.ts';
-import { pairs, recordTable, size, when } from '../../../daemon/cli/layout.ts';
+import { pairs, recordTable, size, when } from '../../../daemon/commands/layout.ts';
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { BackupAnswer, BackupStatus } from '../answers.ts';
 

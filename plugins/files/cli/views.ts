@@ -1,7 +1,7 @@
 /** Formats the output of the `config` and `file` commands. */
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import type { FileDetails, FileRow, FileText, ValueRow } from '../operations/files-answers.ts';
-import { listView, table, when } from '../../../daemon/cli/layout.ts';
+import { listView, table, when } from '../../../daemon/commands/layout.ts';
 import { editedText, planLines, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import { count } from '../../../crdt/listed.ts';
 

@@ -2,7 +2,7 @@
 import commands from '../commands.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { waitMsMax } from '../../../daemon/cli/flags.ts';
+import { waitMsMax } from '../../../daemon/commands/flags.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';

@@ -1,4 +1,4 @@
-import { booleanFlag, stringFlag } from '../../../daemon/cli/flags.ts';
+import { booleanFlag, stringFlag } from '../../../daemon/commands/flags.ts';
 
 /** The flags that only the stored log supports. */
 export const searchFlags = [

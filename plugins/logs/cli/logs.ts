@@ -9,7 +9,7 @@ import {
   type Params,
   type Style,
 } from '../../../daemon/sdk/cli.ts';
-import { table, when } from '../../../daemon/cli/layout.ts';
+import { table, when } from '../../../daemon/commands/layout.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 import type { StoredLogLine } from '../answers.ts';
 import { searchFlags } from './flags.ts';

@@ -1,6 +1,6 @@
 /** Searches the logs of an environment: each on its own host if possible, and otherwise in its copies. */
 import type { ZodType } from 'zod';
-import { when } from '../../../daemon/cli/layout.ts';
+import { when } from '../../../daemon/commands/layout.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';

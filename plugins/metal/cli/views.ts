@@ -1,6 +1,6 @@
 /** The text output of the `hw`, `system` and `mirror` commands. */
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
-import { recordTable, pairs, when, ago, listView } from '../../../daemon/cli/layout.ts';
+import { recordTable, pairs, when, ago, listView } from '../../../daemon/commands/layout.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { formatDisk, formatPackageChange, machineFacts } from '../format.ts';

@@ -1,6 +1,6 @@
 /** Formats promotions, changes and differences as text. */
 import { count, firstOf, listed } from '../../../crdt/listed.ts';
-import { diffLines, planTable, table, when } from '../../../daemon/cli/layout.ts';
+import { diffLines, planTable, table, when } from '../../../daemon/commands/layout.ts';
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type {
   ChangeDetails,

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { hex } from '../../../crdt/ids.ts';
 import { systemCrypto } from '../../../daemon/sdk/codes.ts';
-import { changeNamePattern } from '../../../daemon/cli/flags.ts';
+import { changeNamePattern } from '../../../daemon/commands/flags.ts';
 import { sorted, type Fields } from './fields.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 

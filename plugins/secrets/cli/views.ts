@@ -1,6 +1,6 @@
 /** Formats the output of the `secret` commands. */
 import { count, listed } from '../../../crdt/listed.ts';
-import { listView, recordTable, when } from '../../../daemon/cli/layout.ts';
+import { listView, recordTable, when } from '../../../daemon/commands/layout.ts';
 import { editedText, planLines, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from '../operations/answers.ts';

@@ -15,7 +15,7 @@ import type {
   SiteOnHost,
   SiteRow,
 } from '../operations/site-answers.ts';
-import { listView, pairs, stateLabel, recordTable } from '../../../daemon/cli/layout.ts';
+import { listView, pairs, stateLabel, recordTable } from '../../../daemon/commands/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';

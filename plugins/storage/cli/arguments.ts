@@ -1,5 +1,5 @@
 /** Arguments that several `storage` commands share. */
-import { booleanFlag, hostFlag } from '../../../daemon/cli/flags.ts';
+import { booleanFlag, hostFlag } from '../../../daemon/commands/flags.ts';
 
 /** The storage's name, or its path if the storage was removed. */
 export const storageArg = {

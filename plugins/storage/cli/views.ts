@@ -12,7 +12,7 @@ import type {
   VerifyAnswer,
 } from '../operations/storage-answers.ts';
 import { describeVerified } from '../verify-text.ts';
-import { state, table, when } from '../../../daemon/cli/layout.ts';
+import { state, table, when } from '../../../daemon/commands/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import { shellQuote } from '../../../crdt/text.ts';

@@ -7,7 +7,7 @@ import {
   mutation,
   reads,
   stringFlag,
-} from '../../../daemon/cli/flags.ts';
+} from '../../../daemon/commands/flags.ts';
 import { hereParam, quarantineArgs, quarantineHostFlag, storageArg } from '../cli/arguments.ts';
 import type {
   CloneAnswer,
@@ -16,7 +16,7 @@ import type {
   QuarantinedRow,
   ReadAnswer,
 } from '../operations/storage-answers.ts';
-import { ago, table, when } from '../../../daemon/cli/layout.ts';
+import { ago, table, when } from '../../../daemon/commands/layout.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { inspectAdvice } from './text.ts';
 import { shellQuote } from '../../../crdt/text.ts';

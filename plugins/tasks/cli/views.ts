@@ -1,5 +1,5 @@
 /** Formats the output of the `task` commands. */
-import { recordTable, when } from '../../../daemon/cli/layout.ts';
+import { recordTable, when } from '../../../daemon/commands/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { HostTask, TaskList, TaskRunAnswer } from '../answers.ts';

@@ -1,5 +1,5 @@
 /** Formats the output of the `upgrade` commands. */
-import { recordTable } from '../../../daemon/cli/layout.ts';
+import { recordTable } from '../../../daemon/commands/layout.ts';
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { UpgradeAnswer, UpgradeStatus } from '../answers.ts';
 

@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest';
 import { findCommand, parseArgs } from '../../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../../daemon/cli/complete.ts';
 import { commandHelp, allCommands } from '../../../daemon/cli/help.ts';
-import { commands } from '../../../daemon/cli/table.ts';
+import { commands } from '../../../daemon/commands/table.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import { globalFlags } from '../../../daemon/cli/spec.ts';
+import { globalFlags } from '../../../daemon/commands/spec.ts';
 
 const plain = makeStyle(false);
 const parse = (line: string) => parseArgs(commands, line.split(' '));

@@ -4,7 +4,7 @@ import { dockerCommands, dockerEquivalent } from '../../../daemon/cli/docker-equ
 import { suggest } from '../../../daemon/base/suggest.ts';
 import { socketPath } from '../../../daemon/cli/socket.ts';
 import { rejectForeignCommand } from '../../../daemon/cli/args.ts';
-import { commands } from '../../../daemon/cli/table.ts';
+import { commands } from '../../../daemon/commands/table.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { editDistance } from '../../../crdt/text.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { gpuDevices } from '../../../crdt/containers/gpus.ts';
-import type { ProjectReport } from '../../../daemon/compose/project-report.ts';
+import type { ProjectReport } from '../../../daemon/commands/views/project-report.ts';
 import type { Survival } from '../../../daemon/answers/apply.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from './simulated-cli.ts';

@@ -13,7 +13,7 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { parseArgs } from '../../../daemon/cli/args.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
-import { commands } from '../../../daemon/cli/table.ts';
+import { commands } from '../../../daemon/commands/table.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { ProjectGround } from '../../../daemon/answers/project.ts';
 import type { Params } from '../../../daemon/cli/client.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parseArgs } from '../../../daemon/cli/args.ts';
-import { commands } from '../../../daemon/cli/table.ts';
+import { commands } from '../../../daemon/commands/table.ts';
 import type { ErrorCode } from '../../../daemon/base/errors.ts';
 import { passphrase } from '../../page/create-cluster.ts';
 import { PageWorld } from '../../page/world.ts';

@@ -1,8 +1,8 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
-import { table } from '../../../daemon/cli/layout.ts';
+import { table } from '../../../daemon/commands/layout.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import { instanceTable, shortPorts } from '../../../daemon/cli/views/parts.ts';
+import { instanceTable, shortPorts } from '../../../daemon/commands/views/parts.ts';
 import type { InstanceRow } from '../../../daemon/answers/service.ts';
 
 const on = (columns: number) => ({ ...makeStyle(true), columns });

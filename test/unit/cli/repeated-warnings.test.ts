@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { progressHooks } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 import { fakeTerminal } from './terminal.ts';
 
 test('prints each warning of a call once, and other progress every time', () => {

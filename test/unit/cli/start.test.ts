@@ -17,7 +17,7 @@ test('the CLI starts without loading the Compose reader, schemas or networking c
   const loaded = new Set(['daemon/cli/main.ts']);
   for (const file of loaded)
     if (file.endsWith('.ts')) for (const next of loadedBy(file)) loaded.add(next);
-  expect(loaded).toContain('daemon/cli/commands/desired.ts');
+  expect(loaded).toContain('daemon/commands/core/desired.ts');
   const others = [...loaded].filter((name) => !name.endsWith('.ts') && !name.startsWith('node:'));
   expect(others).toEqual([]);
   // The command definitions include their views, which share these formatters with the daemon.

@@ -1,7 +1,7 @@
 /** Tests the messages about a held host, and its acceptance, against a simulated cluster. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
-import { joinedCluster } from '../../../daemon/cli/views/cluster.ts';
+import { joinedCluster } from '../../../daemon/commands/views/cluster.ts';
 import type { JoinOutcome } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { spareHosts } from '../../../daemon/plan/explain/advice.ts';
 import { PageWorld } from '../../page/world.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseArgs } from '../../../daemon/cli/args.ts';
-import { commands } from '../../../daemon/cli/table.ts';
+import { commands } from '../../../daemon/commands/table.ts';
 
 const parse = (line: string) => parseArgs(commands, line.split(' '));
 

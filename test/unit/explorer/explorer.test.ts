@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { commands } from '../../../daemon/cli/table.ts';
+import { commands } from '../../../daemon/commands/table.ts';
 import variables from '../../../plugins/variables/commands.ts';
 import { suggestedCommands } from '../../explorer/advice.ts';
 import { generated } from '../../explorer/commands.ts';

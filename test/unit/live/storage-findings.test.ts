@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { statusReport } from '../../../daemon/cli/views/monitoring.ts';
+import { statusReport } from '../../../daemon/commands/views/monitoring.ts';
 import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import type { Finding } from '../../../daemon/answers/finding.ts';

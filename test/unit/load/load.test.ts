@@ -15,7 +15,7 @@ import { loadOperations } from '../../../daemon/operations/hosts/load.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { ManualClock, settled } from '../reconcile/manual-clock.ts';
-import { hostLoad, serviceLoad } from '../../../daemon/cli/views/load.ts';
+import { hostLoad, serviceLoad } from '../../../daemon/commands/views/load.ts';
 
 const id = 'ab'.repeat(32);
 const gib = 2 ** 30;

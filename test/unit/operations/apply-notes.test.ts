@@ -5,14 +5,14 @@ import { withEditing } from './editing.ts';
 import { firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import type { ProjectGround } from '../../../daemon/answers/project.ts';
-import { formatExistingStorage } from '../../../daemon/operations/desired/format-notes.ts';
+import { formatExistingStorage } from '../../../daemon/commands/views/format-notes.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { hostPartOperations } from '../../../daemon/operations/hosts/host-parts.ts';
 import { projectOperations } from '../../../daemon/operations/projects/project.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
-import type { Call } from '../../../daemon/operations/call.ts';
+import type { Call } from '../../../daemon/commands/call.ts';
 
 let node: FakeNode;
 beforeEach(() => {

@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import type { PlanAnswer } from '../../../daemon/answers/edit.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import { applyReport, planReport } from '../../../daemon/cli/views/desired.ts';
+import { applyReport, planReport } from '../../../daemon/commands/views/desired.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import { hasRegistry } from '../../../daemon/operations/images/apply-images.ts';

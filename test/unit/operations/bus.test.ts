@@ -25,8 +25,8 @@ import type { Blobs } from '../../../plugins/api.ts';
 import { eventually } from '../../await.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { FakeNode } from './fake-node.ts';
-import { monitoringCommands } from '../../../daemon/cli/commands/monitoring.ts';
-import type { TypedCall } from '../../../daemon/operations/call.ts';
+import { monitoringCommands } from '../../../daemon/commands/core/monitoring.ts';
+import type { TypedCall } from '../../../daemon/commands/call.ts';
 
 const session: EditSession = {
   id: '0'.repeat(32) as never,

@@ -7,7 +7,7 @@ import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import type { ProjectRow } from '../../../daemon/answers/project.ts';
 import { propose } from '../../../daemon/operations/planning/planning.ts';
-import { stepLines } from '../../../daemon/operations/planning/format-steps.ts';
+import { stepLines } from '../../../daemon/commands/views/format-steps.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 

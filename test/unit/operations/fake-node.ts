@@ -50,7 +50,7 @@ import type { Problem } from '../../../daemon/base/problem.ts';
 import { publishedFact } from '../../../daemon/member/current-facts.ts';
 import { readFact, type Topic } from '../../../crdt/facts/topic.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import type { Call } from '../../../daemon/operations/call.ts';
+import type { Call } from '../../../daemon/commands/call.ts';
 
 export const session: EditSession = {
   id: '5e'.repeat(16) as SessionId,

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { serviceStatusText, workCounts } from '../../../daemon/map/status-text.ts';
 import type { KnownService } from '../../../daemon/map/input.ts';
-import { statusReport } from '../../../daemon/cli/views/monitoring.ts';
+import { statusReport } from '../../../daemon/commands/views/monitoring.ts';
 import { runText, totalsText, workClass } from '../../../daemon/health/services/health-classes.ts';
 
 const conditions = ['running', 'stopped', 'done', 'stopping', 'starting', 'failing', 'unheard-of'];

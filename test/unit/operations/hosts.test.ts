@@ -14,7 +14,7 @@ import { serviceOperations } from '../../../daemon/operations/services/service.t
 import { serviceProblems } from '../../../daemon/health/alerts/service-problems.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { planLines } from '../../../daemon/cli/views/parts.ts';
+import { planLines } from '../../../daemon/commands/views/parts.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { FakeNode, runOperation, type RunOptions } from './fake-node.ts';
 

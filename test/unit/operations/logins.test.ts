@@ -6,8 +6,8 @@ import { beforeEach, expect, test } from 'vitest';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import { loggedOut } from '../../../daemon/cli/views/cluster.ts';
-import { loginTable } from '../../../daemon/cli/views/operators.ts';
+import { loggedOut } from '../../../daemon/commands/views/cluster.ts';
+import { loginTable } from '../../../daemon/commands/views/operators.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
@@ -22,7 +22,7 @@ import { createOperatorCode } from '../../../daemon/trust/operator-codes.ts';
 import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
 import { assertDescribed } from '../api/openapi-assertions.ts';
 import { newCluster, passphrase, rosterOf } from '../trust/cluster.ts';
-import type { Call } from '../../../daemon/operations/call.ts';
+import type { Call } from '../../../daemon/commands/call.ts';
 
 const annas = 'copper-lantern-7-willow-tide';
 

@@ -1,7 +1,7 @@
 /** Tests the explanations that users get while a service starts, fails to pull its image, or is rolled back. */
 import { expect, test } from 'vitest';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import { serviceProgress } from '../../../daemon/cli/views/services.ts';
+import { serviceProgress } from '../../../daemon/commands/views/services.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { evaluateInstance } from '../../../daemon/health/services/conditions.ts';
 import type { ChangeAnswer } from '../../../daemon/answers/rollout.ts';

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { levelPut } from '../../../crdt/levels.ts';
 import storageCommands from '../../../plugins/storage/commands.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 import { makeStyle, type View } from '../../../daemon/cli/terminal.ts';
-import { noteLines } from '../../../daemon/cli/views/parts.ts';
+import { noteLines } from '../../../daemon/commands/views/parts.ts';
 import {
   convertSummary,
   rollbackSummary,

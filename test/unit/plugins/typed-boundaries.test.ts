@@ -8,11 +8,11 @@ import {
   type Answers,
   type CallName,
   type TypedCall,
-} from '../../../daemon/operations/call.ts';
+} from '../../../daemon/commands/call.ts';
 import type { HostRow } from '../../../daemon/answers/host.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import { command, section, typed } from '../../../daemon/cli/command.ts';
-import { reads } from '../../../daemon/cli/flags.ts';
+import { command, section, typed } from '../../../daemon/commands/command.ts';
+import { reads } from '../../../daemon/commands/flags.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 
 const topic = defineFact(

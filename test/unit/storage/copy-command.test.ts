@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { run } from '../../../plugins/storage/cli/read.ts';
 import { archiveIn } from '../../../plugins/storage/host/quarantined-files.ts';
