@@ -7,7 +7,7 @@ import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Bus } from '../operations/bus.ts';
 import type { Clock, Log } from '../base/ports.ts';
 import type { Admission } from '../trust/join-server.ts';
-import type { Metric } from './metrics.ts';
+import type { Metric } from '../health/load/prometheus.ts';
 import type { TokenTable } from './tokens.ts';
 import type { Mount } from './mount.ts';
 

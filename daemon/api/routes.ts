@@ -21,7 +21,7 @@ import { addCalls } from './calls.ts';
 import type { ApiContext } from './context.ts';
 import { describedApi } from './description.ts';
 import type { EventFollowers } from './events.ts';
-import { metricsContentType, renderMetrics } from './metrics.ts';
+import { metricsContentType, renderMetrics } from '../health/load/prometheus.ts';
 import { addWebUi, pagePath } from './web-ui.ts';
 import type { Bus } from '../operations/bus.ts';
 import { notFound } from '../base/only-match.ts';

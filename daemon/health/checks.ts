@@ -5,7 +5,7 @@ import type { BackgroundWork, Check, OperationHooks } from '../operations/operat
 import type { HookResult } from '../base/plugin-calls.ts';
 import type { Problem } from '../base/problem.ts';
 import type { HostRow } from '../answers/host.ts';
-import { stoppedNotes } from '../operations/hosts/stopped-roles.ts';
+import { stoppedNotes } from './state/stopped-roles.ts';
 
 export function pluginChecks(): readonly Check[] {
   return operationHooks.flatMap(({ checks = [] }) => checks);

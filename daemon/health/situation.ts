@@ -19,27 +19,27 @@ import type { InstanceRow } from '../answers/service.ts';
 import { removedError } from '../operations/operation.ts';
 import { conflictRows } from '../operations/history/conflicts.ts';
 import { eventRows } from '../operations/overview/events.ts';
-import { hostRows, instanceRows, hasKnownState } from '../operations/hosts/host-rows.ts';
+import { hostRows, instanceRows, hasKnownState } from './state/host-rows.ts';
 import type { ExclusiveRow, QuorumAnswer } from '../answers/lease.ts';
-import { exclusiveRows } from '../operations/leases/lease-rows.ts';
-import { guardedServices, worldOf, type LeaseWorld } from '../operations/leases/lease-view.ts';
+import { exclusiveRows } from './state/lease-rows.ts';
+import { guardedServices, worldOf, type LeaseWorld } from './state/lease-view.ts';
 import {
   drainedHosts,
   drainRemarks,
   waitingMoves,
   type DrainedHost,
   type WaitingMove,
-} from '../operations/hosts/remaining-instances.ts';
+} from './state/remaining-instances.ts';
 import { overcommittedHosts, type Overcommitted } from '../plan/explain/overcommitted.ts';
-import { lostPrimaries, type LostPrimary } from '../operations/data/storage-copies.ts';
+import { lostPrimaries, type LostPrimary } from './state/storage-copies.ts';
 import { isPlanStale, stepsWaiting } from '../operations/planning/planning.ts';
-import { quorumOf } from '../operations/environments/quorum.ts';
+import { quorumOf } from './state/quorum.ts';
 import { roleRows } from '../operations/hosts/role.ts';
-import type { RowCache } from '../operations/row-cache.ts';
+import type { RowCache } from './state/row-cache.ts';
 import { extraInstances, unheldStorage } from './services/service-rows.ts';
 import type { ServiceStatus } from './services/service-status.ts';
 import { problemsIn } from './alerts/service-problems.ts';
-import { silentSince } from '../operations/hosts/unreachable-since.ts';
+import { silentSince } from './state/unreachable-since.ts';
 import { serviceStates, withServiceState } from './services/service-states.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { backgroundWork, checkedProblems, hostNotes } from './checks.ts';

@@ -18,7 +18,7 @@ import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
 import { formatReason } from '../answers/protection.ts';
 import { suspendedFailovers } from './findings/environment.ts';
 import { findingsIn } from './findings/findings.ts';
-import { formatYield } from '../operations/leases/yielded-hosts.ts';
+import { formatYield } from './state/yielded-hosts.ts';
 
 export const statusOperations: readonly Operation[] = [
   // `all` and `redundancy` affect only the CLI's text output. The response is always complete.

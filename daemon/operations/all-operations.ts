@@ -9,7 +9,7 @@ import { auditOperations } from './audit/audit.ts';
 import { clusterOperations } from './cluster/cluster.ts';
 import { conflictsOperations } from './history/conflicts.ts';
 import { displayOperations, type DisplayDeps } from './cluster/displays.ts';
-import { doctorOperations } from '../health/doctor/doctor.ts';
+import { doctorOperations } from './doctor/doctor.ts';
 import { envOperations } from './environments/env.ts';
 import { eventsOperations } from './overview/events.ts';
 import { fileOperations } from './desired/file.ts';
@@ -46,8 +46,8 @@ import { daemonPlugins } from '../../plugins/generated/daemon.ts';
 import { approvalOperations } from './planning/approval-commands.ts';
 import { registryOperations } from './environments/registry.ts';
 import { withEditOptions } from './edit-options.ts';
-import { Deployer } from '../projects/deployer.ts';
-import { deploymentOperations } from '../projects/operations.ts';
+import { Deployer } from './deployments/deployer.ts';
+import { deploymentOperations } from './deployments/operations.ts';
 import { ownEnvTools } from './environments/own-tools.ts';
 
 export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {

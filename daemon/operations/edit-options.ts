@@ -1,7 +1,7 @@
 /** Passes `--change`, `--draft` and confirmations from a command to the edit that it makes, and finishes its deployments. */
 import { operationHooks } from '../../plugins/generated/hooks.ts';
-import { Deploying, type Deployer } from '../projects/deployer.ts';
-import { followUp } from '../projects/follow-up.ts';
+import { Deploying, type Deployer } from './deployments/deployer.ts';
+import { followUp } from './deployments/follow-up.ts';
 import { DraftSaved } from './edit-document.ts';
 import type { Editing, Operation } from './operation.ts';
 

@@ -2,15 +2,15 @@
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import type { Symptom } from '../base/problem.ts';
-import type { DataDisk } from '../load/data-disks.ts';
-import type { LoadHistory } from '../load/load-history.ts';
+import type { DataDisk } from '../health/load/data-disks.ts';
+import type { LoadHistory } from '../health/load/load-history.ts';
 import type { EditSession } from '../node-api.ts';
 import type { SeenHead, AuditEntry, AuditHead, AuditLine } from '../member/audit/audit-line.ts';
 import type { UnauthenticatedLine } from '../member/audit/unauthenticated-log.ts';
 import type { PluginKey } from '../../plugins/api.ts';
 import type { MachineControl } from '../member/machine-control.ts';
 import type { DataSize } from '../answers/deployment.ts';
-import type { DeploymentLogs } from '../projects/deployment-log.ts';
+import type { DeploymentLogs } from './deployments/deployment-log.ts';
 import type { LoginAnswer } from '../answers/operator.ts';
 import type { DataLoss } from '../../crdt/records.ts';
 

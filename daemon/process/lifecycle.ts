@@ -12,7 +12,7 @@ import type { Symptom } from '../base/problem.ts';
 import { defaultConfig } from '../base/config.ts';
 import { refuse } from '../base/errors.ts';
 import { leaseRootOf, Leases, type GuardOptions } from '../exclusive/leases.ts';
-import { freeBytes } from '../load/free-bytes.ts';
+import { freeBytes } from '../health/load/free-bytes.ts';
 import { BlobTransfer } from '../net/blob-transfer.ts';
 import type { Bus, RemoteCaller } from '../operations/bus.ts';
 import type {

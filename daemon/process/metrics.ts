@@ -1,10 +1,10 @@
 /** Collects the values that the `/metrics` endpoint reports. */
 import type { ApiCounters } from '../api/create-api.ts';
-import type { Metric } from '../api/metrics.ts';
+import type { Metric } from '../health/load/prometheus.ts';
 import type { MemberLifecycle } from './lifecycle.ts';
 import { openChoices } from '../operations/history/conflict-ranges.ts';
 import type { NetworkCounters } from '../net/limits.ts';
-import { metricsKey } from '../load/metrics-service.ts';
+import { metricsKey } from '../health/load/metrics-service.ts';
 
 export function collectMetrics(life: MemberLifecycle | null, api: ApiCounters): readonly Metric[] {
   const memory = process.memoryUsage();

@@ -17,7 +17,7 @@ import type { Store } from '../store/open-store.ts';
 import type { Paths } from '../base/paths.ts';
 import type { MachineControl } from '../member/machine-control.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { LoadHistory } from '../load/load-history.ts';
+import type { LoadHistory } from '../health/load/load-history.ts';
 import type { DoctorAnswer } from '../answers/doctor.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import type { AskFact } from '../member/current-facts.ts';

@@ -8,5 +8,5 @@ export {
   warn,
   type CheckResult,
   type NamedCheck,
-} from '../health/doctor/check-result.ts';
+} from '../health/check-result.ts';
 export type { ProtectionReason } from '../answers/protection.ts';

@@ -7,7 +7,7 @@ export { isVoterMajority, reportedVoters } from '../exclusive/reported-leases.ts
 export { pauseEveryMs } from '../lease/holder/gate.ts';
 export { majorityOf } from '../lease/model.ts';
 export { resolveProfile } from '../lease/profiles.ts';
-export { quorumOf } from '../operations/environments/quorum.ts';
+export { quorumOf } from '../health/state/quorum.ts';
 export { leaseWorld } from '../operations/leases/lease-commands.ts';
 export {
   holderOf,
@@ -15,4 +15,4 @@ export {
   hostName,
   worldOf,
   type LeaseWorld,
-} from '../operations/leases/lease-view.ts';
+} from '../health/state/lease-view.ts';

@@ -4,17 +4,17 @@ export { isServiceHealthy } from '../health/services/health-classes.ts';
 export { isExclusive, serviceStatuses } from '../health/services/service-rows.ts';
 export { serviceStates } from '../health/services/service-states.ts';
 export type { ServiceStatus } from '../health/services/service-status.ts';
-export { hostFactOf, hostState, instanceRows, instancesOf } from '../operations/hosts/host-rows.ts';
+export { hostFactOf, hostState, instanceRows, instancesOf } from '../health/state/host-rows.ts';
 export {
   isInstanceReady,
   liveInstances,
   type LiveInstance,
-} from '../operations/hosts/live-instances.ts';
+} from '../health/state/live-instances.ts';
 export {
   formatRemaining,
   isHeldUp,
   remainingInstances,
-} from '../operations/hosts/remaining-instances.ts';
+} from '../health/state/remaining-instances.ts';
 export { withImagePorts } from '../operations/images/image-config.ts';
 export {
   findService,
@@ -22,7 +22,7 @@ export {
   serviceNamed,
   servicesOfProject,
 } from '../operations/services/named-service.ts';
-export { BuildLog } from '../projects/build-log.ts';
+export { BuildLog } from '../operations/deployments/build-log.ts';
 export { confirmCommand, logCommand, restoreAdvice } from '../answers/deployment.ts';
 export {
   crashingServices,
@@ -34,4 +34,4 @@ export {
   openDeployment,
   rollbackCommand,
   titleOf,
-} from '../projects/deployments.ts';
+} from '../operations/deployments/deployments.ts';

@@ -22,7 +22,7 @@ export {
   snapshotProblems,
   storageNotFound,
   type HostReport,
-} from '../operations/data/replicas.ts';
-export { formatSpan, mayHaveHadRole } from '../operations/data/storage-copies.ts';
+} from '../health/state/replicas.ts';
+export { formatSpan, mayHaveHadRole } from '../health/state/storage-copies.ts';
 export { instanceOf, tiesToHost } from '../plan/data/volume-data.ts';
 export { servicesAffecting, updateLabel } from '../plan/rollout/migrations.ts';

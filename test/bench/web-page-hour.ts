@@ -3,7 +3,7 @@
  * consists of the messages that the daemon would send every 800 ms, built from real rows.
  */
 import type { Browser, Page, Route } from 'playwright-core';
-import { snapshotOf } from '../../daemon/live/snapshot.ts';
+import { snapshotOf } from '../../daemon/health/live/snapshot.ts';
 import type { LiveMessage, LiveService } from '../../daemon/answers/live.ts';
 import type { EventRow } from '../../daemon/answers/overview.ts';
 import { situationOf } from '../../daemon/health/situation.ts';

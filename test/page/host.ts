@@ -11,7 +11,7 @@ import { TokenTable } from '../../daemon/api/tokens.ts';
 import { systemCrypto } from '../../daemon/base/crypto.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import type { LeaseApi } from '../../daemon/exclusive/api.ts';
-import type { LoadHistory } from '../../daemon/load/load-history.ts';
+import type { LoadHistory } from '../../daemon/health/load/load-history.ts';
 import { leaseFactOf, leaseTopic } from '../../daemon/exclusive/facts.ts';
 import { silentLog } from '../../daemon/base/logger.ts';
 import type { EditSession } from '../../daemon/node-api.ts';
@@ -20,7 +20,7 @@ import type { ListedSnapshot } from '../../plugins/storage/host/btrfs/replicator
 import { createSnapshot } from '../../plugins/storage/host/btrfs/snapshots.ts';
 import { scannerKey, type Scanner } from '../../plugins/logs/search/scan.ts';
 import { balancerTopic } from '../../plugins/sites/schema/balancer-fact.ts';
-import { DeploymentLogs } from '../../daemon/projects/deployment-log.ts';
+import { DeploymentLogs } from '../../daemon/operations/deployments/deployment-log.ts';
 import { allOperations } from '../../daemon/operations/all-operations.ts';
 import { holdersOf } from '../../daemon/plan/leases/holders.ts';
 import { Bus } from '../../daemon/operations/bus.ts';

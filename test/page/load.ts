@@ -1,8 +1,8 @@
 /** Fills the real usage history of a simulated host with synthetic samples. The first hour is generated at startup. */
 import { hash32 } from '../../crdt/hash32.ts';
-import { LoadHistory } from '../../daemon/load/load-history.ts';
-import type { RunningInstance } from '../../daemon/load/load-history.ts';
-import { samplesMax } from '../../daemon/load/samples.ts';
+import { LoadHistory } from '../../daemon/health/load/load-history.ts';
+import type { RunningInstance } from '../../daemon/health/load/load-history.ts';
+import { samplesMax } from '../../daemon/health/load/samples.ts';
 import { silentLog } from '../../daemon/base/logger.ts';
 import type { Clock } from '../../daemon/base/ports.ts';
 import { RecordLog } from '../unit/metrics/record-log.ts';

@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { findingsIn } from '../../daemon/health/findings/findings.ts';
-import { snapshotOf } from '../../daemon/live/snapshot.ts';
-import { RowCache } from '../../daemon/operations/row-cache.ts';
+import { snapshotOf } from '../../daemon/health/live/snapshot.ts';
+import { RowCache } from '../../daemon/health/state/row-cache.ts';
 import { situationOf } from '../../daemon/health/situation.ts';
 import { differencesIn } from '../../daemon/health/status.ts';
 import { hostNames, FakeCluster } from '../unit/live/fake-cluster.ts';

@@ -2,7 +2,7 @@
 import { definedFields } from '../../base/defined.ts';
 import { Masker } from '../../base/masker.ts';
 import { reasonOf } from '../../base/errors.ts';
-import { BuildLog } from '../../projects/build-log.ts';
+import { BuildLog } from '../../operations/deployments/build-log.ts';
 import type { Params } from '../client.ts';
 import type { Run } from '../../commands/spec.ts';
 

@@ -11,11 +11,11 @@ import { installCommand } from '../../system/packages.ts';
 import { tryProgram } from '../../system/try-program.ts';
 import { asClusterError, messageParts } from '../../base/errors.ts';
 import type { DoctorAnswer } from '../../answers/doctor.ts';
-import { programsCheck } from '../../health/doctor/doctor-programs.ts';
+import { programsCheck } from '../../operations/doctor/doctor-programs.ts';
 import { resolvePaths } from '../../base/paths.ts';
 import { callOperation, show } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
-import { bad, good, warn, type CheckResult } from '../../health/doctor/check-result.ts';
+import { bad, good, warn, type CheckResult } from '../../health/check-result.ts';
 
 const limitMs = 5_000;
 const freeBytesMin = 2 * 2 ** 30;

@@ -5,7 +5,7 @@ import {
   fieldName,
   inFileSyntax,
   formatKeptField,
-} from '../../operations/history/format-change.ts';
+} from '../../health/state/format-change.ts';
 import { table, value, when } from '../layout.ts';
 import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { editedText, planLines, summaryLines } from './parts.ts';

@@ -5,7 +5,7 @@
 import { engineAbsentMs } from '../../exclusive/probes.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import type { ItemFailure } from '../../../plugins/api.ts';
-import type { DataDisk } from '../../load/data-disks.ts';
+import type { DataDisk } from '../load/data-disks.ts';
 import { logLocation } from '../../member/problems/log-location.ts';
 import { retryMsMax } from '../../process/reconcile/plugin-host.ts';
 import type { Symptom } from '../../base/problem.ts';

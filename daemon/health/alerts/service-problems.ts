@@ -2,8 +2,8 @@
 import type { LeaseApi } from '../../exclusive/api.ts';
 import { engineAbsentMs } from '../../exclusive/probes.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { instanceRows } from '../../operations/hosts/host-rows.ts';
-import { guardedServices, worldOf } from '../../operations/leases/lease-view.ts';
+import { instanceRows } from '../state/host-rows.ts';
+import { guardedServices, worldOf } from '../state/lease-view.ts';
 import type { ChangeAnswer } from '../../answers/rollout.ts';
 import { formatCauses, nextStep, serviceStates } from '../services/service-states.ts';
 import { isPausedOnPurpose, type ServiceStatus } from '../services/service-status.ts';

@@ -2,7 +2,7 @@
 import { stopDurationMs } from '../../../crdt/containers/stop-order.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { storageFactsOf } from '../../exclusive/storage-facts.ts';
-import { holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
+import { holderOf, type LeaseWorld } from '../state/lease-view.ts';
 import type { InstanceRow } from '../../answers/service.ts';
 import type { ServiceStatus } from '../services/service-status.ts';
 

@@ -4,7 +4,7 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardStatus } from '../../lease/guard-api.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { instancesOf } from '../../operations/hosts/host-rows.ts';
+import { instancesOf } from '../state/host-rows.ts';
 import type { ServiceProblem } from './service-problems.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
 import type { Symptom, Problem } from '../../base/problem.ts';

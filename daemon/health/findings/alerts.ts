@@ -1,7 +1,7 @@
 /** Creates findings for alerts and alarm events that no other finding covers. */
 import { listed } from '../../../crdt/listed.ts';
 import type { EventRow } from '../../answers/overview.ts';
-import { daemonDownAlertKind } from '../../operations/hosts/unreachable-since.ts';
+import { daemonDownAlertKind } from '../state/unreachable-since.ts';
 import type { Situation } from '../situation.ts';
 import { alertRefs, instanceName, ranks, type Draft } from './draft.ts';
 import { keyOf, objectRefs, type ObjectRef } from '../../base/problem.ts';

@@ -7,7 +7,7 @@ import { isInProgress } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { isServiceHealthy } from '../services/health-classes.ts';
-import { exclusiveServices } from '../../operations/hosts/host-rows.ts';
+import { exclusiveServices } from '../state/host-rows.ts';
 
 export interface UnhealthyService extends ServiceStatus {
   readonly name: string;

@@ -1,10 +1,10 @@
 /** Findings for unreachable hosts and container engines. Each finding lists everything that the outage affects. */
 import type { RoleRow } from '../../answers/host.ts';
 import type { AlertRow } from '../../answers/overview.ts';
-import { daemonDownAlertKind } from '../../operations/hosts/unreachable-since.ts';
+import { daemonDownAlertKind } from '../state/unreachable-since.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
-import { hostRemovalAdvice } from '../../operations/environments/quorum.ts';
+import { hostRemovalAdvice } from '../state/quorum.ts';
 import {
   alertRefs,
   line,

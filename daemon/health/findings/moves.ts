@@ -9,7 +9,7 @@ import {
   waitsForWindow,
   type DrainedHost,
   type WaitingMove,
-} from '../../operations/hosts/remaining-instances.ts';
+} from '../state/remaining-instances.ts';
 import type { Situation } from '../situation.ts';
 import { objectRefs } from '../../base/problem.ts';
 

@@ -4,7 +4,7 @@ import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { formatBytes } from '../../base/sizes.ts';
-import { hostName } from '../../operations/leases/lease-view.ts';
+import { hostName } from '../state/lease-view.ts';
 import { candidatesFor } from '../../plan/leases/candidates.ts';
 import {
   emptyDynamics,

@@ -1,7 +1,7 @@
 /** Turns the protection verdicts into the alert `no-failover`, and into a check of `doctor`. */
 import type { EnvView } from '../../../crdt/model.ts';
 import { slowDeadlineMs, startDeadlineMs } from '../alerts/service-progress.ts';
-import { good, resultOf, type CheckResult } from '../doctor/check-result.ts';
+import { good, resultOf, type CheckResult } from '../check-result.ts';
 import { objectRefs, type Problem } from '../../base/problem.ts';
 import {
   formatProtectionTotals,

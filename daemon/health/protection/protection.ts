@@ -8,7 +8,7 @@ import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
+import { holderOf, type LeaseWorld } from '../state/lease-view.ts';
 import { leaseNameOfService, leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
 import { callHook } from '../checks.ts';
 import { leaseRefusals, serviceReasons, tieOf, tooFewHosts } from './configuration.ts';

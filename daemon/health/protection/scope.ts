@@ -2,7 +2,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
+import { holderOf, type LeaseWorld } from '../state/lease-view.ts';
 import type { LeaseSubject } from '../../plan/leases/leases.ts';
 import type { ProtectionReason } from '../../answers/protection.ts';
 

@@ -4,17 +4,12 @@ import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { isOnline } from '../../../crdt/model.ts';
-import { instancesOf } from '../../operations/hosts/host-rows.ts';
-import { reportsOn } from '../../operations/data/replicas.ts';
-import { quorumOf } from '../../operations/environments/quorum.ts';
+import { instancesOf } from '../state/host-rows.ts';
+import { reportsOn } from '../state/replicas.ts';
+import { quorumOf } from '../state/quorum.ts';
 import type { CandidateRow } from '../../answers/lease.ts';
-import { candidateRows, isFrozen } from '../../operations/leases/lease-rows.ts';
-import {
-  holderOf,
-  hostName,
-  type LeaseSubject,
-  type LeaseWorld,
-} from '../../operations/leases/lease-view.ts';
+import { candidateRows, isFrozen } from '../state/lease-rows.ts';
+import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../state/lease-view.ts';
 import {
   formatRefusals,
   refusalAdvice,

@@ -11,14 +11,14 @@ import { pinOf } from '../../plan/explain/lease-warnings.ts';
 import { LeaseView } from '../../plan/leases/lease-view.ts';
 import { emptyDynamics, leaseNameOf, leaseOf, leaseSubjects } from '../../plan/leases/leases.ts';
 import { pinned } from '../protection/configuration.ts';
-import { mayRunStorage } from '../../operations/data/replicas.ts';
-import { describeVolume, volumeTying } from '../../operations/services/host-bound-services.ts';
+import { mayRunStorage } from '../state/replicas.ts';
+import { describeVolume, volumeTying } from '../state/host-bound-services.ts';
 import {
   mayHaveHadRole,
   formatReplicaAge,
   replicasOf,
   type HostReplica,
-} from '../../operations/data/storage-copies.ts';
+} from '../state/storage-copies.ts';
 import type { AwaitedFiles } from './conditions.ts';
 
 /**

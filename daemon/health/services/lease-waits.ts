@@ -1,19 +1,14 @@
 /** Explains why an exclusive service has no host: what its lease is waiting for. */
 import { withMore } from '../../../crdt/listed.ts';
-import { quorumAdvice, quorumOf, votersOf } from '../../operations/environments/quorum.ts';
-import { exclusiveServices } from '../../operations/hosts/host-rows.ts';
+import { quorumAdvice, quorumOf, votersOf } from '../state/quorum.ts';
+import { exclusiveServices } from '../state/host-rows.ts';
 import type { CandidateRow } from '../../answers/lease.ts';
-import { candidateRows, isFrozen } from '../../operations/leases/lease-rows.ts';
-import {
-  holderOf,
-  hostName,
-  type LeaseSubject,
-  type LeaseWorld,
-} from '../../operations/leases/lease-view.ts';
+import { candidateRows, isFrozen } from '../state/lease-rows.ts';
+import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../state/lease-view.ts';
 import type { Evaluation } from './conditions.ts';
 import type { InstanceRow } from '../../answers/service.ts';
 import { explained, type ServiceStatus } from './service-status.ts';
-import { yieldNote } from '../../operations/leases/yielded-hosts.ts';
+import { yieldNote } from '../state/yielded-hosts.ts';
 
 /** The conditions that follow from the absence of an instance, and not from the report of one. */
 const inferredConditions: ReadonlySet<string> = new Set(['starting', 'unknown', 'down']);

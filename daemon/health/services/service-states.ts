@@ -4,9 +4,9 @@
  */
 import type { Reason } from '../../../crdt/reason.ts';
 import { alertsOfAll, serviceAlertKind, type RaisedAlert } from '../alerts/alert.ts';
-import { instanceRows } from '../../operations/hosts/host-rows.ts';
-import { guardedServices, type LeaseWorld } from '../../operations/leases/lease-view.ts';
-import type { RowCache } from '../../operations/row-cache.ts';
+import { instanceRows } from '../state/host-rows.ts';
+import { guardedServices, type LeaseWorld } from '../state/lease-view.ts';
+import type { RowCache } from '../state/row-cache.ts';
 import { isServiceHealthy } from './health-classes.ts';
 import { withLeaseWaits } from './lease-waits.ts';
 import type { CauseCode, InstanceRow, ServiceRow } from '../../answers/service.ts';

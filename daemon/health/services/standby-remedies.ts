@@ -1,6 +1,6 @@
 /** Recommends what to do about a problem that keeps a standby from starting the services of a lease. */
 import type { NodeApi } from '../../node-api.ts';
-import { instanceRows } from '../../operations/hosts/host-rows.ts';
+import { instanceRows } from '../state/host-rows.ts';
 import { startFailureOf } from './start-failures.ts';
 
 /** `code` is that of the reason which the host reports. Returns null if no action is needed or known. */

@@ -14,11 +14,7 @@ import { clusterOf, type Lifecycle } from './lifecycle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { warningMark } from '../../answers/wire.ts';
-import {
-  addressCheck,
-  isForeignAddress,
-  nonMemberAddresses,
-} from '../../health/doctor/doctor-host.ts';
+import { addressCheck, isForeignAddress, nonMemberAddresses } from '../doctor/doctor-host.ts';
 import { leaveOperation } from './leave.ts';
 import { clusterCommands } from '../../commands/core/cluster.ts';
 import { monitoringCommands } from '../../commands/core/monitoring.ts';

@@ -9,7 +9,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { lossAuditEntries, lossWarnings } from '../data/sole-copies.ts';
 import { handle } from '../handle.ts';
 import { assertVoteCanMove, blockedVoteWarnings } from '../hosts/parked-leases.ts';
-import { worldOf, type LeaseWorld } from '../leases/lease-view.ts';
+import { worldOf, type LeaseWorld } from '../../health/state/lease-view.ts';
 import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';

@@ -5,7 +5,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ApplyNotes, ReplicationNote } from '../../answers/apply.ts';
-import { methodIn, reportsOn, snapshotProblems } from './replicas.ts';
+import { methodIn, reportsOn, snapshotProblems } from '../../health/state/replicas.ts';
 import { freeAt, inventoryTopic, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { formatBytes } from '../../base/sizes.ts';

@@ -27,7 +27,7 @@ import { fileError } from './file-errors.ts';
 import { ClusterError } from '../../base/errors.ts';
 import type { OperationContext } from '../operation.ts';
 import { sshPort, type OwnPorts, type SshHosts } from './file-reading.ts';
-import { hostFactOf } from '../hosts/host-rows.ts';
+import { hostFactOf } from '../../health/state/host-rows.ts';
 import { entryOf, nodeAt } from '../../../crdt/compose/nodes.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { callOf } from '../../commands/call.ts';

@@ -42,7 +42,7 @@ import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { changeIsMade, nothingIsChanged, warningMark } from '../../answers/wire.ts';
 import { compare, parse, appliedTo, parseOriginalText, type FileParams } from './compare-file.ts';
-import { dataChangesOf } from '../../projects/data-changes.ts';
+import { dataChangesOf } from '../deployments/data-changes.ts';
 import { usersIn } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { changesOf, foreignFields, namesOf, applyNotes, type Applied } from './apply-notes.ts';

@@ -3,7 +3,7 @@ import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { serviceStatuses } from '../../health/services/service-rows.ts';
-import { instanceRows } from '../hosts/host-rows.ts';
+import { instanceRows } from '../../health/state/host-rows.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import type { RunningService } from '../../answers/desired.ts';
 

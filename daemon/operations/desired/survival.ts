@@ -19,7 +19,7 @@ import { idleReason } from '../../plan/placement/eligibility.ts';
 import { inspectPathOn } from '../data/inspect-path.ts';
 import { spaceShortages } from '../data/replication-notes.ts';
 import { lackingParts, partsMax } from '../hosts/host-parts.ts';
-import { worldOf } from '../leases/lease-view.ts';
+import { worldOf } from '../../health/state/lease-view.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import type { Proposal } from '../planning/planning.ts';
 import type { ApplyNotes } from '../../answers/apply.ts';

@@ -15,7 +15,7 @@ import { handle } from '../handle.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { until } from '../until.ts';
-import { formatRemaining } from './remaining-instances.ts';
+import { formatRemaining } from '../../health/state/remaining-instances.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { callOf } from '../../commands/call.ts';

@@ -10,20 +10,20 @@ import { handle, type ParamsOf } from '../handle.ts';
 import { findHost } from '../find-host.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type RequestedMoves } from '../planning/planning.ts';
-import { assertNothingBound } from '../services/host-bound-services.ts';
+import { assertNothingBound } from '../../health/state/host-bound-services.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { waitMsDefault } from '../../commands/flags.ts';
 import { countdown, until, waitAtMost } from '../until.ts';
 import type { DrainAnswer, LeftWork } from '../../answers/host.ts';
-import { hostFactOf, hostState, instancesOf } from './host-rows.ts';
+import { hostFactOf, hostState, instancesOf } from '../../health/state/host-rows.ts';
 import {
   hasNoTarget,
   isProgressing,
   formatRemaining,
   remainingInstances,
   todosOf,
-} from './remaining-instances.ts';
-import { liveInstances, isInstanceReady } from './live-instances.ts';
+} from '../../health/state/remaining-instances.ts';
+import { liveInstances, isInstanceReady } from '../../health/state/live-instances.ts';
 import { waitForHost } from './wait.ts';
 import { hostCommands } from '../../commands/core/hosts.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';

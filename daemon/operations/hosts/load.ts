@@ -1,7 +1,7 @@
 /** `trellis host load` and `service load`: fetch the last hour of resource usage from the hosts, or a longer period from the log. */
 import { ClusterError } from '../../base/errors.ts';
-import type { LoadHistory } from '../../load/load-history.ts';
-import { stepMs } from '../../load/samples.ts';
+import type { LoadHistory } from '../../health/load/load-history.ts';
+import { stepMs } from '../../health/load/samples.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
@@ -20,10 +20,10 @@ import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../commands/core/hosts.ts';
 import { serviceCommands } from '../../commands/core/services.ts';
 import { isHome } from '../environments/access.ts';
-import { metricsKey } from '../../load/metrics-service.ts';
+import { metricsKey } from '../../health/load/metrics-service.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { callOf, type TypedCall } from '../../commands/call.ts';
-import { instancesOf } from './host-rows.ts';
+import { instancesOf } from '../../health/state/host-rows.ts';
 
 export function loadOperations(tools: HostTools): readonly Operation[] {
   return [

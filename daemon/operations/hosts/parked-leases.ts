@@ -2,9 +2,14 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
-import { lostMajority, votersOf } from '../environments/quorum.ts';
+import { lostMajority, votersOf } from '../../health/state/quorum.ts';
 import { argumentOf } from '../leases/lease-commands.ts';
-import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../leases/lease-view.ts';
+import {
+  holderOf,
+  hostName,
+  type LeaseSubject,
+  type LeaseWorld,
+} from '../../health/state/lease-view.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /** Returns the leases that the host has reserved, and that therefore do not fail over. */

@@ -17,11 +17,16 @@ import {
 } from '../data/sole-copies.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
 import { isHome } from '../environments/access.ts';
-import { votersOf, forceCommand, lostMajority, type LostMajority } from '../environments/quorum.ts';
+import {
+  votersOf,
+  forceCommand,
+  lostMajority,
+  type LostMajority,
+} from '../../health/state/quorum.ts';
 import { findHost } from '../find-host.ts';
 import type { ParamsOf } from '../handle.ts';
 import { leaseWorld } from '../leases/lease-commands.ts';
-import type { LeaseWorld } from '../leases/lease-view.ts';
+import type { LeaseWorld } from '../../health/state/lease-view.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
 import type { HostTools } from '../tools.ts';

@@ -7,11 +7,16 @@ import { leaseCommands as commands } from '../../commands/core/leases.ts';
 import { ClusterError, reasonOf, refuse } from '../../base/errors.ts';
 import type { GuardReply } from '../../lease/guard-api.ts';
 import { callOf } from '../../commands/call.ts';
-import { formatSpan, newer, replicasOf, type HostReplica } from '../data/storage-copies.ts';
+import {
+  formatSpan,
+  newer,
+  replicasOf,
+  type HostReplica,
+} from '../../health/state/storage-copies.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { handle } from '../handle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { storageOfLease } from '../services/host-bound-services.ts';
+import { storageOfLease } from '../../health/state/host-bound-services.ts';
 import type { HostTools } from '../tools.ts';
 import type { MoveAnswer } from '../../answers/lease.ts';
 import { withArrival } from './lease-arrival.ts';
@@ -26,8 +31,13 @@ import {
   withSteps,
   type LeaseParams,
 } from './lease-commands.ts';
-import { moveAnswer } from './lease-rows.ts';
-import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from './lease-view.ts';
+import { moveAnswer } from '../../health/state/lease-rows.ts';
+import {
+  holderOf,
+  hostName,
+  type LeaseSubject,
+  type LeaseWorld,
+} from '../../health/state/lease-view.ts';
 import { lostPrimaryOfLease } from './promote-replica.ts';
 
 type Given = LeaseParams<'lease force-active'>;

@@ -9,8 +9,13 @@ import { until } from '../until.ts';
 import { warningMark } from '../../answers/wire.ts';
 import type { MoveAnswer } from '../../answers/lease.ts';
 import { findLease, leaseWorld, type LeaseParams } from './lease-commands.ts';
-import { candidateRows } from './lease-rows.ts';
-import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from './lease-view.ts';
+import { candidateRows } from '../../health/state/lease-rows.ts';
+import {
+  holderOf,
+  hostName,
+  type LeaseSubject,
+  type LeaseWorld,
+} from '../../health/state/lease-view.ts';
 
 /**
  * How long the services must stay ready, or keep failing. A process may exit right after its start, and the host's

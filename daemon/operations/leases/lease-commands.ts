@@ -16,7 +16,7 @@ import {
   type Holder,
   type LeaseSubject,
   type LeaseWorld,
-} from './lease-view.ts';
+} from '../../health/state/lease-view.ts';
 import { reportDetail, reportStep } from '../progress.ts';
 import type { TypedCall } from '../../commands/call.ts';
 import { waitAtMost } from '../until.ts';

@@ -2,7 +2,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, invalid, refuse } from '../../base/errors.ts';
-import { votersOf } from '../environments/quorum.ts';
+import { votersOf } from '../../health/state/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { isoOf } from '../../base/format-time.ts';
 import type { ParkAnswer, YieldAnswer } from '../../answers/lease.ts';
@@ -25,9 +25,9 @@ import {
   statusOfLease,
   type LeaseSubject,
   type LeaseWorld,
-} from './lease-view.ts';
+} from '../../health/state/lease-view.ts';
 import { until } from '../until.ts';
-import { yieldNote } from './yielded-hosts.ts';
+import { yieldNote } from '../../health/state/yielded-hosts.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { leaseCommands as commands } from '../../commands/core/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';

@@ -11,9 +11,9 @@ import {
 } from '../../exclusive/leave.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
-import { replicasOf } from '../data/storage-copies.ts';
+import { replicasOf } from '../../health/state/storage-copies.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
-import { storageOfLease, replicationAdvice } from '../services/host-bound-services.ts';
+import { storageOfLease, replicationAdvice } from '../../health/state/host-bound-services.ts';
 import { findHost, runOn } from '../find-host.ts';
 import type { CandidateRow, LeaseDetails, LeaseRow, MoveAnswer } from '../../answers/lease.ts';
 import {
@@ -29,14 +29,20 @@ import {
 } from './lease-commands.ts';
 import { withArrival } from './lease-arrival.ts';
 import { maintenanceOperations } from './lease-maintenance.ts';
-import { candidateRows, leaseDetails, leaseRows, moveAnswer, isFrozen } from './lease-rows.ts';
+import {
+  candidateRows,
+  leaseDetails,
+  leaseRows,
+  moveAnswer,
+  isFrozen,
+} from '../../health/state/lease-rows.ts';
 import {
   candidatesOfLease,
   holderOf,
   hostName,
   type LeaseSubject,
   type LeaseWorld,
-} from './lease-view.ts';
+} from '../../health/state/lease-view.ts';
 import { rescue, rescueOf, rescuePlan, promoteLocalReplica } from './promote-replica.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';

@@ -7,15 +7,20 @@ import { ClusterError, refuse } from '../../base/errors.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import type { CandidateRow, MoveAnswer } from '../../answers/lease.ts';
 import { command, leaseWorld, withSteps } from './lease-commands.ts';
-import { candidateRows, moveAnswer } from './lease-rows.ts';
-import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from './lease-view.ts';
+import { candidateRows, moveAnswer } from '../../health/state/lease-rows.ts';
+import {
+  holderOf,
+  hostName,
+  type LeaseSubject,
+  type LeaseWorld,
+} from '../../health/state/lease-view.ts';
 import type { OperationContext } from '../operation.ts';
 import {
   formatReplicaAge,
   lostPrimary,
   type HostReplica,
   type LostPrimary,
-} from '../data/storage-copies.ts';
+} from '../../health/state/storage-copies.ts';
 import { callOf } from '../../commands/call.ts';
 
 export interface Rescue {

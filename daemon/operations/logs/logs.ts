@@ -10,7 +10,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { nodeOf, refuseRemoved } from '../operation.ts';
-import { instancesOf } from '../hosts/host-rows.ts';
+import { instancesOf } from '../../health/state/host-rows.ts';
 import { hostNames } from '../../member/host-names.ts';
 import { knownRuns } from '../../exclusive/jobs/runs.ts';
 import {
@@ -23,7 +23,7 @@ import {
 import { followLines } from './follow-lines.ts';
 import { followSources, followRuns, needsLogin, type LogSource } from './follow-logs.ts';
 import { assertFollowable, isByLine, sendPast, type LineOptions } from './log-lines.ts';
-import { worldOf } from '../leases/lease-view.ts';
+import { worldOf } from '../../health/state/lease-view.ts';
 import { timeParam, parseTime } from '../time-param.ts';
 import { findService, serviceNamed, servicesOfProject } from '../services/named-service.ts';
 import type { Operation, OperationContext, StreamIo } from '../operation.ts';

@@ -1,7 +1,7 @@
 /** `trellis live`: streams the current state of the cluster and then every change, for the web UI and other API clients. */
 import { ClusterError } from '../../base/errors.ts';
-import { LiveTable } from '../../live/live-table.ts';
-import { instancesIn, snapshotOf, type Snapshot } from '../../live/snapshot.ts';
+import { LiveTable } from '../../health/live/live-table.ts';
+import { instancesIn, snapshotOf, type Snapshot } from '../../health/live/snapshot.ts';
 import type { LiveMessage } from '../../answers/live.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { systemRandom } from '../../base/random.ts';
@@ -11,11 +11,11 @@ import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { withValuesHidden } from '../history/conflicts.ts';
 import { ioOf } from '../logs/logs.ts';
-import { RowCache } from '../row-cache.ts';
+import { RowCache } from '../../health/state/row-cache.ts';
 import { situationOf, type Situation } from '../../health/situation.ts';
 import { monitoringCommands as commands, liveTopics } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { ProjectFilter } from '../../live/project-filter.ts';
+import { ProjectFilter } from '../../health/live/project-filter.ts';
 
 const followersMax = 64;
 /** The heartbeat interval. A subscriber that misses three heartbeats considers this host down. */

@@ -22,15 +22,15 @@ import type { NodeApi } from '../../node-api.ts';
 import type { InstanceRow, ServiceRow, WorkState } from '../../answers/service.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { selfHost } from '../find-host.ts';
-import { hostRows, instanceRows } from '../hosts/host-rows.ts';
-import { candidateRows } from '../leases/lease-rows.ts';
+import { hostRows, instanceRows } from '../../health/state/host-rows.ts';
+import { candidateRows } from '../../health/state/lease-rows.ts';
 import {
   guardedServices,
   holderOf,
   hostName,
   worldOf,
   type LeaseWorld,
-} from '../leases/lease-view.ts';
+} from '../../health/state/lease-view.ts';
 import { displayedServiceRows } from '../../health/services/service-states.ts';
 import { collectFromHooks } from '../../health/checks.ts';
 import { notFound } from '../../base/only-match.ts';

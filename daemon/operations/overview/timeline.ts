@@ -12,7 +12,7 @@ import { isoOf } from '../../base/format-time.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { selfHost } from '../find-host.ts';
 import { eventRows } from './events.ts';
-import { instancesOf } from '../hosts/host-rows.ts';
+import { instancesOf } from '../../health/state/host-rows.ts';
 import { timeParam, parseTime } from '../time-param.ts';
 import { rowOf } from '../history/past-edits.ts';
 import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';

@@ -14,12 +14,16 @@ import {
   type Move,
 } from '../../plan/moves/move-blockers.ts';
 import { reservedBy, usableMemory } from '../../plan/placement/capacity.ts';
-import { isInstanceReady, liveInstances, type LiveInstance } from '../hosts/live-instances.ts';
+import {
+  isInstanceReady,
+  liveInstances,
+  type LiveInstance,
+} from '../../health/state/live-instances.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { emptyDynamics, leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
 import { candidatesFor } from '../../plan/leases/candidates.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { formatYield } from '../leases/yielded-hosts.ts';
+import { formatYield } from '../../health/state/yielded-hosts.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 
 interface DelayContext {

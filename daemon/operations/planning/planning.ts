@@ -31,12 +31,16 @@ import {
 } from '../../plan/explain/container-warnings.ts';
 import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import { editDocument, tryDocument } from '../edit-document.ts';
-import { runningInstances, runningRevisions, withFirstStarts } from '../hosts/live-instances.ts';
+import {
+  runningInstances,
+  runningRevisions,
+  withFirstStarts,
+} from '../../health/state/live-instances.ts';
 import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { waitForSpread } from '../until.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
-import { dataChangesOf } from '../../projects/data-changes.ts';
+import { dataChangesOf } from '../deployments/data-changes.ts';
 import { stepLines } from '../../commands/views/format-steps.ts';
 import { isApprovalOn, isFreeze, needsApproval, requestApproval } from './approval.ts';
 import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';

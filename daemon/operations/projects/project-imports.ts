@@ -9,7 +9,7 @@ import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import { isAtOrBelow } from '../../../crdt/files/names.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { inspectPathOn } from '../data/inspect-path.ts';
-import { reportsOn } from '../data/replicas.ts';
+import { reportsOn } from '../../health/state/replicas.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 
 /** With `findsImports`, also searches the project's data. `earlier` are the hosts with the data of a removed project. */

@@ -6,14 +6,14 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
 import { memberOf, nodeOf, type Operation } from '../operation.ts';
-import { instanceRows } from '../hosts/host-rows.ts';
+import { instanceRows } from '../../health/state/host-rows.ts';
 import {
   guardedServices,
   hostName,
   worldOf,
   holderOfStorage,
   type LeaseWorld,
-} from '../leases/lease-view.ts';
+} from '../../health/state/lease-view.ts';
 import { projectState } from '../../health/services/health-classes.ts';
 import { serviceStates } from '../../health/services/service-states.ts';
 import type { ProjectRow } from '../../answers/project.ts';

@@ -7,7 +7,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { waitAtMost } from '../until.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
-import { instancesOf } from '../hosts/host-rows.ts';
+import { instancesOf } from '../../health/state/host-rows.ts';
 
 /** How long to wait for a host to report its ports before warning about it. */
 const reportTimeoutMs = 10_000;

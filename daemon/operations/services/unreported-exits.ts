@@ -5,7 +5,7 @@
 import type { InstanceRow } from '../../answers/service.ts';
 import { askHosts } from '../ask-hosts.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import { instanceRows } from '../hosts/host-rows.ts';
+import { instanceRows } from '../../health/state/host-rows.ts';
 import { callOf } from '../../commands/call.ts';
 import { isOnline } from '../../../crdt/model.ts';
 

@@ -6,8 +6,8 @@ import {
   formatSpan,
   usageRows,
   type Usage,
-} from '../../load/usage.ts';
-import { recentUsage } from '../../load/recent-usage.ts';
+} from '../../health/load/usage.ts';
+import { recentUsage } from '../../health/load/recent-usage.ts';
 import type { UsageHistory } from '../../answers/load.ts';
 import { nowMs } from '../data/clock.ts';
 import { useAnswer, usePolled } from '../data/requests.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { failedOver } from '../../../daemon/load/failovers.ts';
+import { failedOver } from '../../../daemon/health/load/failovers.ts';
 import type { Placement } from '../../../crdt/plan.ts';
 import { createWorld } from './failover-world.ts';
 import type { World } from './failover-world.ts';

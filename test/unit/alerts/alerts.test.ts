@@ -8,7 +8,7 @@ import { findAlerts, resolvedAlertIds } from '../../../daemon/health/alerts/find
 import type { AlertHost, AlertSnapshot } from '../../../daemon/health/alerts/snapshot.ts';
 import { alertSnapshot } from '../../../daemon/health/alerts/snapshot.ts';
 import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
-import type { DataDisk } from '../../../daemon/load/data-disks.ts';
+import type { DataDisk } from '../../../daemon/health/load/data-disks.ts';
 import type { EventEntry } from '../../../daemon/node-api.ts';
 import { alertOperations, findingsOf } from '../../../daemon/operations/overview/alert.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { diskFaults, hostFaults } from '../../../daemon/health/alerts/host-faults.ts';
 import type { PluginStatus } from '../../../daemon/health/alerts/host-faults.ts';
-import type { DataDisk } from '../../../daemon/load/data-disks.ts';
+import type { DataDisk } from '../../../daemon/health/load/data-disks.ts';
 import { engineFlushed } from '../../../plugins/names/host/engine-rules.ts';
 
 type Failure = PluginStatus['failures'][number];

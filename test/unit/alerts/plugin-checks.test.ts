@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
 import type { DoctorAnswer } from '../../../daemon/answers/doctor.ts';
-import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
+import { doctorOperations } from '../../../daemon/operations/doctor/doctor.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { Check, OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import { alertOperations, findingsOf } from '../../../daemon/operations/overview/alert.ts';

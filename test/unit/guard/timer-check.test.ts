@@ -1,7 +1,7 @@
 /** Tests what `trellis doctor` reports about the hardware watchdog. */
 import { expect, test } from 'vitest';
 import type { GuardTimer } from '../../../daemon/lease/guard-api.ts';
-import { timerCheck } from '../../../daemon/health/doctor/doctor-leases.ts';
+import { timerCheck } from '../../../daemon/operations/doctor/doctor-leases.ts';
 
 const timer: GuardTimer = {
   path: '/dev/watchdog',

@@ -5,7 +5,7 @@ import { AlertTracker } from '../../../daemon/health/alerts/alert-tracker.ts';
 import { knownRuns, runsFact, runsTopic } from '../../../daemon/exclusive/jobs/runs.ts';
 import type { RunRecord } from '../../../daemon/exclusive/jobs/runs.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { exclusiveServices, instanceRows } from '../../../daemon/operations/hosts/host-rows.ts';
+import { exclusiveServices, instanceRows } from '../../../daemon/health/state/host-rows.ts';
 import { jobsOf, waitingMessage } from '../../../daemon/operations/jobs/job-rows.ts';
 import { logsOperations } from '../../../daemon/operations/logs/logs.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import { runNumber } from '../../../daemon/exclusive/jobs/runs.ts';
 import type { RunRecord } from '../../../daemon/exclusive/jobs/runs.ts';
-import { jobStatus, withoutPastRuns } from '../../../daemon/operations/jobs/job-status.ts';
+import { jobStatus, withoutPastRuns } from '../../../daemon/health/state/job-status.ts';
 import type { ServiceStatus } from '../../../daemon/health/services/service-status.ts';
 
 const host = 'a'.repeat(32) as HostId;

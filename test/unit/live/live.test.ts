@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { instancesIn, snapshotOf } from '../../../daemon/live/snapshot.ts';
+import { instancesIn, snapshotOf } from '../../../daemon/health/live/snapshot.ts';
 import type { LiveMessage } from '../../../daemon/answers/live.ts';
-import { instanceRows } from '../../../daemon/operations/hosts/host-rows.ts';
+import { instanceRows } from '../../../daemon/health/state/host-rows.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { liveOperations } from '../../../daemon/operations/overview/live.ts';
-import { RowCache } from '../../../daemon/operations/row-cache.ts';
+import { RowCache } from '../../../daemon/health/state/row-cache.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { Display } from '../../../daemon/trust/displays.ts';
 import { situationOf } from '../../../daemon/health/situation.ts';

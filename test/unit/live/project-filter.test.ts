@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ProjectFilter } from '../../../daemon/live/project-filter.ts';
+import { ProjectFilter } from '../../../daemon/health/live/project-filter.ts';
 
 const services = { 'shop-web': { source: 'shop' }, 'blog-web': { source: 'blog' } };
 const view = {

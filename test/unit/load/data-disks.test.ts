@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EnvView } from '../../../crdt/model.ts';
-import { readDataDisks } from '../../../daemon/load/data-disks.ts';
+import { readDataDisks } from '../../../daemon/health/load/data-disks.ts';
 import { writtenDirectories } from '../../../daemon/plan/data/written-paths.ts';
 
 test('groups directories on the same disk, and skips missing directories', async () => {

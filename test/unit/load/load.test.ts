@@ -5,9 +5,12 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import { ContainerUsages, type ContainerUsage } from '../../../daemon/load/container-usage.ts';
-import { readHostUsage, ticksIn } from '../../../daemon/load/host-usage.ts';
-import { LoadHistory, type RunningInstance } from '../../../daemon/load/load-history.ts';
+import {
+  ContainerUsages,
+  type ContainerUsage,
+} from '../../../daemon/health/load/container-usage.ts';
+import { readHostUsage, ticksIn } from '../../../daemon/health/load/host-usage.ts';
+import { LoadHistory, type RunningInstance } from '../../../daemon/health/load/load-history.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import type { HostLoadAnswer, ServiceLoadAnswer } from '../../../daemon/answers/load.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';

@@ -1,6 +1,6 @@
 /** Tests how the samples of the last hour are combined with the records. */
 import { expect, test } from 'vitest';
-import { recentUsage } from '../../../daemon/load/recent-usage.ts';
+import { recentUsage } from '../../../daemon/health/load/recent-usage.ts';
 import type { LoadSeries } from '../../../daemon/answers/load.ts';
 
 const records = {

@@ -14,7 +14,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases/leases.ts';
 import type { Clock } from '../../../daemon/base/ports.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
-import { remainingInstances } from '../../../daemon/operations/hosts/remaining-instances.ts';
+import { remainingInstances } from '../../../daemon/health/state/remaining-instances.ts';
 
 const all = [
   ...hostOperations({} as HostTools),

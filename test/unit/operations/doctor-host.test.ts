@@ -7,9 +7,9 @@ import {
   isForeignAddress,
   isSelinuxEnforcing,
   selinuxCheck,
-} from '../../../daemon/health/doctor/doctor-host.ts';
+} from '../../../daemon/operations/doctor/doctor-host.ts';
 import type { DoctorAnswer } from '../../../daemon/answers/doctor.ts';
-import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
+import { doctorOperations } from '../../../daemon/operations/doctor/doctor.ts';
 import { clusterOperations } from '../../../daemon/operations/cluster/cluster.ts';
 import type { InviteDeps } from '../../../daemon/operations/cluster/invite.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { EditAnswer } from '../../../daemon/answers/edit.ts';
-import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
+import { doctorOperations } from '../../../daemon/operations/doctor/doctor.ts';
 import type { CheckRow, DoctorAnswer } from '../../../daemon/answers/doctor.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import type { EnvDetails, EnvRow } from '../../../daemon/answers/env.ts';

@@ -28,7 +28,7 @@ import { FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation, session, type RunOptions } from './fake-node.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { quarantineProblems } from '../../../plugins/storage/operations/quarantined-data.ts';
-import { snapshotsCheck } from '../../../daemon/health/doctor/doctor-host.ts';
+import { snapshotsCheck } from '../../../daemon/operations/doctor/doctor-host.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const text = `apiVersion: trellis/v1

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type { DataDisk } from '../../../daemon/load/data-disks.ts';
+import type { DataDisk } from '../../../daemon/health/load/data-disks.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { doctorOperations } from '../../../daemon/health/doctor/doctor.ts';
+import { doctorOperations } from '../../../daemon/operations/doctor/doctor.ts';
 import { eventsOperations } from '../../../daemon/operations/overview/events.ts';
 import { logsOperations } from '../../../daemon/operations/logs/logs.ts';
 import type { StreamIo } from '../../../daemon/operations/operation.ts';

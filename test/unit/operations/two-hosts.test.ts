@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { twoHostFindings } from '../../../daemon/health/findings/environment.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { worldOf } from '../../../daemon/operations/leases/lease-view.ts';
+import { worldOf } from '../../../daemon/health/state/lease-view.ts';
 import { FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 

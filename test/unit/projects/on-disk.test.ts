@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { DeploymentLogs } from '../../../daemon/projects/deployment-log.ts';
-import { measureData } from '../../../daemon/projects/measure-data.ts';
+import { DeploymentLogs } from '../../../daemon/operations/deployments/deployment-log.ts';
+import { measureData } from '../../../daemon/operations/deployments/measure-data.ts';
 import { Masker } from '../../../daemon/base/masker.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'trellis-deployments-'));

@@ -1,0 +1,124 @@
+/** Reads a project's deployments, and derives the state of those without a result. Any host gives the same answer. */
+import { readDeployments, type Deployment } from '../../../crdt/deployment-records.ts';
+import { instancesTopic, type InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import { ownSecretPrefix } from '../../../crdt/files/secrets.ts';
+import { memoized } from '../../../crdt/memoized.ts';
+import { isOnline, type EnvView } from '../../../crdt/model.ts';
+import { storageFactsOf } from '../../exclusive/storage-facts.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type OperationContext } from '../operation.ts';
+import { hasWritableData } from '../../plan/rollout/migrations.ts';
+import { restoreAdvice } from '../../answers/deployment.ts';
+
+/** A service is unstable if it begins to crash within this time after its deployment. */
+const watchedMs = 600_000;
+
+const cacheOf = memoized((_view: EnvView) => new Map<string, readonly Deployment[]>());
+/** The IDs of the deployments that this host has seen to be unstable. */
+const seenUnstable = memoized((_node: NodeApi) => new Map<string, string>());
+
+export function isProject({ storage }: EnvView, name: string): boolean {
+  return storage.get(name)?.source === name;
+}
+
+/** Whether the caller is the token with which Git or automatic updates deploy a project. */
+export function isAutomation({ node, caller }: OperationContext): boolean {
+  return node !== null && hasAutomation(node, caller.session?.operator ?? '');
+}
+
+/** False once the repository is removed or automatic updates are turned off. Nothing continues their deployments. */
+export function hasAutomation(node: NodeApi, operator: string): boolean {
+  return node.envView().secrets.has(`${ownSecretPrefix}token:${operator}`);
+}
+
+/** Newest first. */
+export function deploymentsOf(node: NodeApi, project: string): readonly Deployment[] {
+  const cache = cacheOf(node.envView());
+  if (!cache.has(project)) cache.set(project, readDeployments(node.reader(envDoc(node)), project));
+  return cache.get(project)!;
+}
+
+/** Returns the deployment that has changed the project last. */
+export function lastApplied(node: NodeApi, project: string): Deployment | undefined {
+  return deploymentsOf(node, project).find(({ isApplied }) => isApplied);
+}
+
+/** Returns the deployment whose outcome is not known yet. */
+export function openDeployment(node: NodeApi, project: string): Deployment | undefined {
+  const last = lastApplied(node, project);
+  return (last?.result?.state ?? 'undoing') === 'undoing' ? last : undefined;
+}
+
+/** Returns the deployment from a source that waits for a person, or that a person has confirmed. */
+export function heldDeployment(
+  node: NodeApi,
+  project: string,
+  trigger: Deployment['trigger'],
+): Deployment | undefined {
+  const last = deploymentsOf(node, project).find((one) => one.trigger === trigger);
+  const isHeld = ['held', 'confirmed'].includes(last?.result?.state ?? '');
+  return isHeld && hasAutomation(node, last!.operator) ? last : undefined;
+}
+
+/** Lists the snapshots that hosts have taken before updates of a project, oldest first. */
+export function automaticSnapshots(node: NodeApi, project: string): readonly string[] {
+  const { id } = node.envView().storage.get(project) ?? {};
+  return [...storageFactsOf(node).values()]
+    .flatMap((fact) => fact.storage.find((row) => row.id === id)?.updateSnapshots ?? [])
+    .map((one) => one.id)
+    .toSorted();
+}
+
+export function snapshotOf(node: NodeApi, deployment: Deployment): string | null {
+  const { project, snapshot, result, earlierSnapshot, id } = deployment;
+  const known = snapshot ?? result?.snapshot ?? null;
+  // After a later deployment, the next snapshot may be that one's.
+  if (known !== null || lastApplied(node, project)?.id !== id) return known;
+  return automaticSnapshots(node, project).find((one) => one > earlierSnapshot) ?? null;
+}
+
+/** Says how to return to the data from before a deployment. Null without a snapshot, or if the project mounts no data. */
+export function dataAdvice(node: NodeApi, deployment: Deployment): string | null {
+  const snapshot = snapshotOf(node, deployment);
+  const { services } = node.envView();
+  const hasData = services
+    .values()
+    .some(
+      (one) =>
+        one.source === deployment.project && (one.keeps !== undefined || hasWritableData(one)),
+    );
+  return snapshot !== null && hasData ? restoreAdvice(deployment, snapshot) : null;
+}
+
+/** Lists the services that have kept crashing since soon after the project's last deployment. */
+export function crashingServices(node: NodeApi, project: string, nowMs: number): readonly string[] {
+  const [last, seen] = [lastApplied(node, project), seenUnstable(node)];
+  if (last === undefined || (last.result?.state ?? 'deployed') !== 'deployed') return [];
+  if (nowMs - last.atMs > watchedMs && seen.get(project) !== last.id) return [];
+  const { services } = node.envView();
+  const isCrashing = ({ service, restarts, lastEnd, isDue }: InstanceFact): boolean =>
+    restarts >= 2 &&
+    isDue !== true &&
+    last.services.includes(service) &&
+    services.get(service)?.isEnabled === true &&
+    services.get(service)?.run === undefined &&
+    (lastEnd?.atMs ?? 0) > Math.max(last.atMs, nowMs - watchedMs);
+  const names = node
+    .hosts()
+    .filter(isOnline)
+    .flatMap((host) => node.fact(instancesTopic, host.node)?.value.instances ?? [])
+    .filter(isCrashing)
+    .map(({ service }) => service);
+  if (names.length > 0) seen.set(project, last.id);
+  else if (nowMs - last.atMs > watchedMs) seen.delete(project);
+  return [...new Set(names)].toSorted();
+}
+
+export function rollbackCommand({ project, number }: Deployment): string {
+  return `trellis project rollback ${project} --before ${number}`;
+}
+
+/** Names a deployment in a message, as in 'deployment 7 of shop (commit 3f2a91b0)'. */
+export function titleOf({ project, number, commit }: Deployment): string {
+  return `deployment ${number} of ${project}${commit === null ? '' : ` (commit ${commit.slice(0, 8)})`}`;
+}
