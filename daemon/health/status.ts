@@ -7,7 +7,7 @@ import type { HostRow } from '../answers/host.ts';
 import type { ServiceRow } from '../answers/service.ts';
 import { serviceAlertKind } from './alerts/alert.ts';
 import { situationOf, type Situation } from './situation.ts';
-import { runText, isServiceHealthy } from './services/health-classes.ts';
+import { runText, isServiceHealthy } from '../answers/health-classes.ts';
 import { monitoringCommands as commands } from '../commands/core/monitoring.ts';
 import { handle } from '../operations/handle.ts';
 import { keyOf, type Problem } from '../base/problem.ts';

@@ -1,7 +1,7 @@
 /** The status texts and severities shown on the map. */
 import type { HostState } from '../answers/host.ts';
 import type { WorkState } from '../answers/service.ts';
-import { runText, totalsText, workClass } from '../health/services/health-classes.ts';
+import { runText, totalsText, workClass } from '../answers/health-classes.ts';
 import type { MapTone } from '../answers/map.ts';
 import {
   isHost,

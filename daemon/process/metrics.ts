@@ -2,7 +2,7 @@
 import type { ApiCounters } from '../api/create-api.ts';
 import type { Metric } from '../health/load/prometheus.ts';
 import type { MemberLifecycle } from './lifecycle.ts';
-import { openChoices } from '../operations/history/conflict-ranges.ts';
+import { openChoices } from '../health/state/conflict-ranges.ts';
 import type { NetworkCounters } from '../net/limits.ts';
 import { metricsKey } from '../health/load/metrics-service.ts';
 

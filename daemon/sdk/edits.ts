@@ -12,7 +12,7 @@ export {
   parseWindowSetting,
   settingItems,
 } from '../operations/environments/edit-settings.ts';
-export { fieldInFile, inFileSyntax } from '../health/state/format-change.ts';
+export { fieldInFile, inFileSyntax } from '../commands/views/format-change.ts';
 export { authorsOf } from '../operations/history/authors.ts';
 export {
   firstRole,

@@ -2,7 +2,7 @@
 export { ranks } from '../health/findings/draft.ts';
 export { sentenceOf, type Finding } from '../answers/finding.ts';
 export { findingsIn } from '../health/findings/findings.ts';
-export { isInformational } from '../health/findings/kinds.ts';
+export { isInformational } from '../answers/finding-kinds.ts';
 export { protectionOf } from '../health/protection/protection.ts';
 export { formatReason, protectionStates } from '../answers/protection.ts';
 export { situationOf, type Situation } from '../health/situation.ts';

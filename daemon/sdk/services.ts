@@ -1,6 +1,6 @@
 /** The state of hosts, services and instances. */
 export { activeRollouts } from '../health/services/rollout-progress.ts';
-export { isServiceHealthy } from '../health/services/health-classes.ts';
+export { isServiceHealthy } from '../answers/health-classes.ts';
 export { isExclusive, serviceStatuses } from '../health/services/service-rows.ts';
 export { serviceStates } from '../health/services/service-states.ts';
 export type { ServiceStatus } from '../health/services/service-status.ts';

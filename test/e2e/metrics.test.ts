@@ -1,6 +1,6 @@
 /** Scrapes a cluster with Prometheus, and reads the history of a host that has lost power. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { sum } from '../../daemon/health/load/usage.ts';
+import { sum } from '../../daemon/answers/usage.ts';
 import type { HostLoadAnswer } from '../../daemon/answers/load.ts';
 import { eventually } from '../await.ts';
 import { prometheusPrograms } from '../testbed/cached-files.ts';

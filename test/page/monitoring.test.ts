@@ -2,7 +2,7 @@
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Finding } from '../../daemon/answers/finding.ts';
-import { isOpen } from '../../daemon/health/findings/kinds.ts';
+import { isOpen } from '../../daemon/answers/finding-kinds.ts';
 import { senderKey } from '../../plugins/notifications/sender.ts';
 import { launch, pageOf } from './browser.ts';
 import { PageWorld } from './world.ts';

@@ -1,6 +1,6 @@
 /** Commands for monitoring the cluster, and helper commands such as `dev`, `completion` and `help`. */
 import type { DoctorAnswer } from '../../answers/doctor.ts';
-import { isOpen } from '../../health/findings/kinds.ts';
+import { isOpen } from '../../answers/finding-kinds.ts';
 import type { LiveMessage } from '../../answers/live.ts';
 import type { Finding } from '../../answers/finding.ts';
 import type { MapAnswer, MapFile } from '../../answers/map.ts';

@@ -2,7 +2,7 @@
 import type { ApplyAnswer, DiffAnswer, FieldChange } from '../../answers/desired.ts';
 import type { ConflictRow } from '../../answers/history.ts';
 import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../answers/edit.ts';
-import { inFileSyntax, formatUndoChange } from '../../health/state/format-change.ts';
+import { inFileSyntax, formatUndoChange } from './format-change.ts';
 import { value, when, recordTable } from '../layout.ts';
 import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { foreignLines, noteLines, planLines, privilegeLines, summaryLines } from './parts.ts';

@@ -1,11 +1,6 @@
 /** Formats the output of `history` and `history undo`. */
 import type { HistoryRow, UndoAnswer, ValueChange } from '../../answers/history.ts';
-import {
-  formatAction,
-  fieldName,
-  inFileSyntax,
-  formatKeptField,
-} from '../../health/state/format-change.ts';
+import { formatAction, fieldName, inFileSyntax, formatKeptField } from './format-change.ts';
 import { table, value, when } from '../layout.ts';
 import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { editedText, planLines, summaryLines } from './parts.ts';

@@ -7,12 +7,7 @@ import type {
 } from '../../answers/load.ts';
 import { size, table } from '../layout.ts';
 import type { Style, ViewContext } from '../../cli/terminal.ts';
-import {
-  availabilityPeriods,
-  availabilityText,
-  usageRows,
-  lastOf,
-} from '../../health/load/usage.ts';
+import { availabilityPeriods, availabilityText, usageRows, lastOf } from '../../answers/usage.ts';
 
 const levels = '▁▂▃▄▅▆▇█';
 /** Shown in place of a bar for a period that has no samples. */

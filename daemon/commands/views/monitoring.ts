@@ -2,12 +2,12 @@
 import { sentenceOf, type Finding } from '../../answers/finding.ts';
 import type { StatusAnswer, AlertRow } from '../../answers/overview.ts';
 import type { AuditRow, StrangerRow } from '../../answers/cluster.ts';
-import { serviceTotals, hasWarning } from '../../health/services/health-classes.ts';
+import { serviceTotals, hasWarning } from '../../answers/health-classes.ts';
 import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
 import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { serviceTable } from './services.ts';
 import { count, firstOf, listed, withMore } from '../../../crdt/listed.ts';
-import { isInformational, isOpen } from '../../health/findings/kinds.ts';
+import { isInformational, isOpen } from '../../answers/finding-kinds.ts';
 import type { DoctorAnswer } from '../../answers/doctor.ts';
 import {
   fitsSeveral,

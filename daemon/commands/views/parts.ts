@@ -3,7 +3,7 @@ import { afterName } from '../../../crdt/reason.ts';
 import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import type { ForeignFields, ApplyNotes, ImageToBuild } from '../../answers/apply.ts';
 import type { InstanceRow } from '../../answers/service.ts';
-import { fieldInFile } from '../../health/state/format-change.ts';
+import { fieldInFile } from './format-change.ts';
 import {
   replicationLines,
   formatExistingStorage,

@@ -8,7 +8,7 @@ import { ago, pairs, size, state, table, listView } from '../layout.ts';
 import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
-import { isServiceHealthy } from '../../health/services/health-classes.ts';
+import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { ClusterError, ErrorCode } from '../../base/errors.ts';
 import type { MoveAnswer } from '../../answers/lease.ts';

@@ -6,7 +6,7 @@ import { serviceAlertKind } from '../alerts/alert.ts';
 import { isInProgress } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { isServiceHealthy } from '../services/health-classes.ts';
+import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { exclusiveServices } from '../state/host-rows.ts';
 
 export interface UnhealthyService extends ServiceStatus {

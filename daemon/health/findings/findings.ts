@@ -9,7 +9,7 @@
  */
 import { hash32 } from '../../../crdt/hash32.ts';
 import type { ClusterError } from '../../base/errors.ts';
-import { inProgressKind } from './kinds.ts';
+import { inProgressKind } from '../../answers/finding-kinds.ts';
 import { moveFindings } from './moves.ts';
 import type { Acknowledgement } from '../alerts/alert-rows.ts';
 import type { Situation } from '../situation.ts';

@@ -10,7 +10,7 @@ import { holderOf } from '../state/lease-view.ts';
 import { formatReplicaAge, type LostPrimary } from '../state/storage-copies.ts';
 import type { AlertRow } from '../../answers/overview.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { hasWarning } from '../services/health-classes.ts';
+import { hasWarning } from '../../answers/health-classes.ts';
 import { formatCauses } from '../services/service-states.ts';
 
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {

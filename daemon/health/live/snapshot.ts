@@ -15,7 +15,7 @@ import { RowCache } from '../state/row-cache.ts';
 import type { Situation } from '../situation.ts';
 import { differencesIn } from '../status.ts';
 import { evaluateSlot } from '../services/conditions.ts';
-import { isInformational } from '../findings/kinds.ts';
+import { isInformational } from '../../answers/finding-kinds.ts';
 import { findingsIn } from '../findings/findings.ts';
 import type {
   LiveCluster,

@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { containerCounters } from './io-counters.ts';
-import type { Usage } from './usage.ts';
+import type { Usage } from '../../answers/usage.ts';
 import { type Cgroup, CgroupPaths } from '../../system/cgroup-paths.ts';
 import { unlessGone } from '../../base/system-calls.ts';
 

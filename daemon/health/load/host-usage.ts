@@ -1,7 +1,7 @@
 /** Reads the host's current CPU, memory and disk usage from the kernel. */
 import { readFileSync, statfsSync } from 'node:fs';
 import { hostCounters } from './io-counters.ts';
-import type { Usage } from './usage.ts';
+import type { Usage } from '../../answers/usage.ts';
 
 export interface HostUsage {
   /** Total and busy CPU time since boot, in kernel ticks, summed over all CPUs. */

@@ -1,7 +1,7 @@
 /** Reads how many bytes the host and its containers have transferred, and turns such counters into rates. */
 import { existsSync, readFileSync, readlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { sum, usageNames, type Usage } from './usage.ts';
+import { sum, usageNames, type Usage } from '../../answers/usage.ts';
 
 const sectorBytes = 512;
 

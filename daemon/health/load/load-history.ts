@@ -9,7 +9,7 @@ import { ContainerUsages, type ContainerUsage } from './container-usage.ts';
 import { readHostUsage, type HostUsage } from './host-usage.ts';
 import { Samples, stepMs } from './samples.ts';
 import { ratesOf } from './io-counters.ts';
-import { usageNames, type Usage } from './usage.ts';
+import { usageNames, type Usage } from '../../answers/usage.ts';
 
 /** The maximum number of instances tracked, including those that stopped within the last hour. */
 const instancesMax = 600;

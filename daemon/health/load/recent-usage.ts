@@ -6,7 +6,7 @@ import type {
   UsageName,
 } from '../../answers/load.ts';
 import { stepMs } from './samples.ts';
-import { lastOf, sum, usageNames, type UsageSeries } from './usage.ts';
+import { lastOf, sum, usageNames, type UsageSeries } from '../../answers/usage.ts';
 
 type Times = Pick<UsageSeries, 'start' | 'stepMs'>;
 type Sampled = Times & { readonly [Name in UsageName]?: LoadSeries };

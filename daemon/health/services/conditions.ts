@@ -6,7 +6,7 @@ import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { InstanceRow, WorkState, AwaitedSecrets, CauseCode } from '../../answers/service.ts';
-import { isFine, conditionOrder } from './health-classes.ts';
+import { isFine, conditionOrder } from '../../answers/health-classes.ts';
 import { instanceReason } from '../../../crdt/facts/instance-reason.ts';
 import { withoutStartPrefix } from '../../../crdt/older-reasons.ts';
 import {

@@ -18,7 +18,7 @@ import { isAllUp, isUpNow, evaluateService, type Evaluation, type SeenSlot } fro
 import { explained, stateOf, type ServiceStatus } from './service-status.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { reportedServices } from './reported-services.ts';
-import { isServiceHealthy } from './health-classes.ts';
+import { isServiceHealthy } from '../../answers/health-classes.ts';
 
 /**
  * Returns the status of every service from the reports of its instances alone; `serviceStates` adds what leases and

@@ -7,7 +7,7 @@ import { alertsOfAll, serviceAlertKind, type RaisedAlert } from '../alerts/alert
 import { instanceRows } from '../state/host-rows.ts';
 import { guardedServices, type LeaseWorld } from '../state/lease-view.ts';
 import type { RowCache } from '../state/row-cache.ts';
-import { isServiceHealthy } from './health-classes.ts';
+import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { withLeaseWaits } from './lease-waits.ts';
 import type { CauseCode, InstanceRow, ServiceRow } from '../../answers/service.ts';
 import { serviceStatuses } from './service-rows.ts';

@@ -2,7 +2,7 @@
 import type { ChangeAnswer } from '../../answers/rollout.ts';
 import type { ServiceRow, ServiceState } from '../../answers/service.ts';
 import type { Evaluation, SeenSlot } from './conditions.ts';
-import { isServiceHealthy } from './health-classes.ts';
+import { isServiceHealthy } from '../../answers/health-classes.ts';
 
 export interface ServiceStatus {
   readonly row: ServiceRow;

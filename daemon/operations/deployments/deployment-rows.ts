@@ -1,6 +1,6 @@
 /** Describes deployments for `trellis project deployments`. */
 import type { Deployment } from '../../../crdt/deployment-records.ts';
-import { isServiceHealthy } from '../../health/services/health-classes.ts';
+import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { serviceStatuses } from '../../health/services/service-rows.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { isoOf } from '../../base/format-time.ts';

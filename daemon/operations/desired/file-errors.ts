@@ -5,7 +5,7 @@ import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { segmentsOf } from '../../../crdt/document/leaves.ts';
 import { andMore } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../base/errors.ts';
-import { inFileSyntax } from '../../health/state/format-change.ts';
+import { inFileSyntax } from '../../commands/views/format-change.ts';
 import { pathOf } from './apply-notes.ts';
 
 const errorsNamedMax = 20;

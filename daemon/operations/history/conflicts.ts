@@ -6,7 +6,7 @@ import type { ObjectId } from '../../../crdt/ids.ts';
 import type { ConflictEntry, NodeApi } from '../../node-api.ts';
 import type { ConflictRow } from '../../answers/history.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
-import { openChoices, otherEnd, type OpenChoice } from './conflict-ranges.ts';
+import { openChoices, otherEnd, type OpenChoice } from '../../health/state/conflict-ranges.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';

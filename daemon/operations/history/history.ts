@@ -25,7 +25,7 @@ import { newProblems } from '../planning/plan-after.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { resumeLaterStorage } from '../data/resumed-storage.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { formatUndoChange, formatKeptField } from '../../health/state/format-change.ts';
+import { formatUndoChange, formatKeptField } from '../../commands/views/format-change.ts';
 import { parsePartMessage } from '../../../crdt/older-reasons.ts';
 import { isProgress } from '../../../crdt/deployment-records.ts';
 import { forbidden, mayView } from '../environments/access.ts';

@@ -1,7 +1,7 @@
 /** `trellis alert` and `trellis findings`: list the problems of all hosts, singly or by cause, and acknowledge them. */
 import { ClusterError } from '../../base/errors.ts';
 import { findingsIn, fingerprintOf, textHash } from '../../health/findings/findings.ts';
-import { isInformational } from '../../health/findings/kinds.ts';
+import { isInformational } from '../../answers/finding-kinds.ts';
 import type { Finding } from '../../answers/finding.ts';
 import { alertRows } from '../../health/alerts/alert-rows.ts';
 import { editDocument, settingPut } from '../edit-document.ts';

@@ -7,7 +7,7 @@ import { waitForPlan } from '../desired/apply.ts';
 import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import { tryDocument } from '../edit-document.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { formatUndoChange } from '../../health/state/format-change.ts';
+import { formatUndoChange } from '../../commands/views/format-change.ts';
 import { isInternal, valueChange } from '../history/history-changes.ts';
 import { revertible } from '../history/revertible.ts';
 import { subjectsOf } from '../history/subjects.ts';

@@ -38,7 +38,7 @@ import {
 } from '../../health/state/live-instances.ts';
 import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { waitForSpread } from '../until.ts';
-import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
+import { withDelays, adjustStepsForLeases, leftUnserved } from '../../health/plans/live-steps.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
 import { dataChangesOf } from '../deployments/data-changes.ts';
 import { stepLines } from '../../commands/views/format-steps.ts';

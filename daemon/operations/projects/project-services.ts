@@ -14,7 +14,7 @@ import {
   holderOfStorage,
   type LeaseWorld,
 } from '../../health/state/lease-view.ts';
-import { projectState } from '../../health/services/health-classes.ts';
+import { projectState } from '../../answers/health-classes.ts';
 import { serviceStates } from '../../health/services/service-states.ts';
 import type { ProjectRow } from '../../answers/project.ts';
 import { serviceCommands } from '../../commands/core/services.ts';

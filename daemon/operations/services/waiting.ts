@@ -21,7 +21,7 @@ import { ongoingWork, type ServiceStatus } from '../../health/services/service-s
 import { UnreportedExits } from './unreported-exits.ts';
 import { backgroundWork } from '../../health/checks.ts';
 import { alertsOfAll, serviceAlertKind } from '../../health/alerts/alert.ts';
-import { hasWarning, isServiceHealthy } from '../../health/services/health-classes.ts';
+import { hasWarning, isServiceHealthy } from '../../answers/health-classes.ts';
 import { isStillCreating } from '../../../crdt/older-reasons.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { waitMsDefault } from '../../commands/flags.ts';

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
-import { lastOf, type usageRows } from '../../health/load/usage.ts';
+import { lastOf, type usageRows } from '../../answers/usage.ts';
 
 const height = 150;
 /** The format of the time axis, by the smallest distance between its labels. */

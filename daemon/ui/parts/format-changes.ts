@@ -3,7 +3,7 @@
  * field.
  */
 import type { HistoryChange } from '../../answers/history.ts';
-import { formatAction, fieldName, inFileSyntax } from '../../health/state/format-change.ts';
+import { formatAction, fieldName, inFileSyntax } from '../../commands/views/format-change.ts';
 import { formatValue } from './format.ts';
 
 const valueCharsMax = 120;

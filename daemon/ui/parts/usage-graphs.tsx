@@ -6,7 +6,7 @@ import {
   formatSpan,
   usageRows,
   type Usage,
-} from '../../health/load/usage.ts';
+} from '../../answers/usage.ts';
 import { recentUsage } from '../../health/load/recent-usage.ts';
 import type { UsageHistory } from '../../answers/load.ts';
 import { nowMs } from '../data/clock.ts';

@@ -5,7 +5,7 @@ import type { LiveService } from '../../answers/live.ts';
 import type { Finding } from '../../answers/finding.ts';
 import { store } from '../data/store.ts';
 import { Badge } from '../parts/status.tsx';
-import { projectState } from '../../health/services/health-classes.ts';
+import { projectState } from '../../answers/health-classes.ts';
 import { statusLabel } from '../parts/tone.ts';
 import { ExternalLink } from '../parts/links.tsx';
 import { firstOf } from '../../../crdt/listed.ts';

@@ -1,6 +1,6 @@
 /** Formats short status summaries for one service and for a list of services. */
 import type { LiveService } from '../../answers/live.ts';
-import { runText } from '../../health/services/health-classes.ts';
+import { runText } from '../../answers/health-classes.ts';
 import { rolloutSummary } from './rollout-format.ts';
 
 type Counted = Pick<LiveService, 'condition' | 'desired' | 'running' | 'healthy'>;

@@ -21,7 +21,7 @@ import { sentence, formatValue } from '../parts/format.ts';
 import { at } from '../route.ts';
 import { ButtonLink } from '../parts/links.tsx';
 import { listed } from '../../../crdt/listed.ts';
-import { formatUndoChange } from '../../health/state/format-change.ts';
+import { formatUndoChange } from '../../commands/views/format-change.ts';
 import { session } from '../data/session.ts';
 
 /** A conflicting value that is longer than this is not repeated in the label of the button that selects it. */

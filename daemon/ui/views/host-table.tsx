@@ -10,7 +10,7 @@ import { Table } from '../data/table.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { DataTable, Row } from '../parts/page.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
-import { lastOf } from '../../health/load/usage.ts';
+import { lastOf } from '../../answers/usage.ts';
 import { StatusIcon } from '../parts/status.tsx';
 import { toneOfHost } from '../parts/tone.ts';
 import { at } from '../route.ts';

@@ -19,7 +19,7 @@ import { at } from '../route.ts';
 import { counts } from '../services/status-format.ts';
 import { findingColumns, FindingRow } from './finding-row.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
-import { isServiceHealthy, serviceTotals } from '../../health/services/health-classes.ts';
+import { isServiceHealthy, serviceTotals } from '../../answers/health-classes.ts';
 import { count } from '../../../crdt/listed.ts';
 import { ExpandButton } from '../parts/buttons.tsx';
 

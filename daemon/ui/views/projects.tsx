@@ -10,7 +10,7 @@ import { projectOf, projectName } from '../services/list-order.ts';
 import { ownProjects, hasPermission } from '../data/permissions.ts';
 import { PageHead, Table } from '../parts/page.tsx';
 import { ButtonLink, NameLink } from '../parts/links.tsx';
-import { serviceTotals } from '../../health/services/health-classes.ts';
+import { serviceTotals } from '../../answers/health-classes.ts';
 
 export default function Projects() {
   const name = route.value.path[1];

@@ -21,7 +21,7 @@ import {
 } from '../services/filter.ts';
 import { arrange, keepOrder, projectName, projectOf } from '../services/list-order.ts';
 import { ServiceGroup } from '../services/service-group.tsx';
-import { serviceTotals } from '../../health/services/health-classes.ts';
+import { serviceTotals } from '../../answers/health-classes.ts';
 import { Button } from '../parts/buttons.tsx';
 import { ButtonLink } from '../parts/links.tsx';
 import { PageHead } from '../parts/page.tsx';

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { hostCounters, ratesOf } from '../../../daemon/health/load/io-counters.ts';
-import { availabilityText, sum } from '../../../daemon/health/load/usage.ts';
+import { availabilityText, sum } from '../../../daemon/answers/usage.ts';
 import { readHistory } from '../../../plugins/metrics/history.ts';
 import type { Availability } from '../../../plugins/metrics/records.ts';
 import { RecordLog } from './record-log.ts';

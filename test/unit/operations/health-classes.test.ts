@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { serviceStatusText, workCounts } from '../../../daemon/map/status-text.ts';
 import type { KnownService } from '../../../daemon/map/input.ts';
 import { statusReport } from '../../../daemon/commands/views/monitoring.ts';
-import { runText, totalsText, workClass } from '../../../daemon/health/services/health-classes.ts';
+import { runText, totalsText, workClass } from '../../../daemon/answers/health-classes.ts';
 
 const conditions = ['running', 'stopped', 'done', 'stopping', 'starting', 'failing', 'unheard-of'];
 

@@ -11,7 +11,7 @@ import { nameInFile } from '../../../crdt/kinds/group.ts';
 import { objectKinds, tableOf } from '../../../crdt/kinds/kinds.ts';
 import { everyField, fileReference, fileSchema } from '../../../crdt/kinds/reference.ts';
 import type { FieldReference } from '../../../crdt/kinds/reference.ts';
-import { fieldInFile } from '../../../daemon/health/state/format-change.ts';
+import { fieldInFile } from '../../../daemon/commands/views/format-change.ts';
 import { containerSpec } from '../../../daemon/plan/render/render.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { fakeClient } from '../cli/fake-client.ts';

@@ -4,7 +4,7 @@ import { filterOf, matchesFilter } from '../../../daemon/ui/services/filter.ts';
 import { arrange, keepOrder, projectSummary } from '../../../daemon/ui/services/list-order.ts';
 import { causeOf, countsOf } from '../../../daemon/ui/services/status-format.ts';
 import { describeProjectRemoval } from '../../../daemon/ui/services/removal-notes.ts';
-import { serviceTotals } from '../../../daemon/health/services/health-classes.ts';
+import { serviceTotals } from '../../../daemon/answers/health-classes.ts';
 
 function service(name: string, more: Partial<LiveService> = {}): LiveService {
   return {

@@ -2,7 +2,7 @@
  * Groups service conditions into four health classes for `status`, the map and the web UI. Keep it free of imports,
  * because the browser loads it.
  */
-import type { ServiceRow, ServiceState, WorkState } from '../../answers/service.ts';
+import type { ServiceRow, ServiceState, WorkState } from './service.ts';
 
 type Counts = Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy'>;
 export type WorkClass = 'healthy' | 'updating' | 'stopped' | 'failing';

@@ -14,16 +14,12 @@ import {
   type Move,
 } from '../../plan/moves/move-blockers.ts';
 import { reservedBy, usableMemory } from '../../plan/placement/capacity.ts';
-import {
-  isInstanceReady,
-  liveInstances,
-  type LiveInstance,
-} from '../../health/state/live-instances.ts';
+import { isInstanceReady, liveInstances, type LiveInstance } from '../state/live-instances.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { emptyDynamics, leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
 import { candidatesFor } from '../../plan/leases/candidates.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { formatYield } from '../../health/state/yielded-hosts.ts';
+import { formatYield } from '../state/yielded-hosts.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 
 interface DelayContext {

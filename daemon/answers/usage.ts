@@ -1,5 +1,5 @@
 /** The resources whose usage is recorded, and how they are displayed. The browser loads this file. */
-import type { LoadSeries, UsageHistory, UsageName } from '../../answers/load.ts';
+import type { LoadSeries, UsageHistory, UsageName } from './load.ts';
 
 /** The last four are in bytes per second. */
 const usageLabels: Readonly<Record<UsageName, string>> = {
