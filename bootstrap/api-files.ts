@@ -9,7 +9,7 @@ import { readText } from '../daemon/system/atomic-file.ts';
 
 const root = path.dirname(import.meta.dirname);
 export const documentFile = path.join(root, 'daemon/api/openapi.json');
-export const typesFile = path.join(root, 'daemon/ui/client/api-types.ts');
+export const typesFile = path.join(root, 'daemon/answers/api-types.ts');
 
 /** Returns the first line of the types file, which identifies the source that it was generated from. */
 export async function sourceStamp(): Promise<string> {

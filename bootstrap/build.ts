@@ -245,7 +245,7 @@ function versionPlugin(release: string): Plugin {
   return {
     name: 'release',
     setup(setup) {
-      setup.onLoad({ filter: /\/daemon\/version\.ts$/ }, () => ({
+      setup.onLoad({ filter: /\/daemon\/base\/version\.ts$/ }, () => ({
         contents: `export const version = ${JSON.stringify(release)};`,
         loader: 'js',
       }));

@@ -329,3 +329,7 @@ export interface NodeApi {
    */
   onChange(handle: (isOnlyReports?: boolean) => void): () => void;
 }
+
+export function envDoc(node: Pick<NodeApi, 'env'>): DocName {
+  return `env/${node.env}`;
+}

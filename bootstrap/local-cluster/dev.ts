@@ -26,7 +26,7 @@ import {
 import { readRecord, removeRun, runsDir } from './run-record.ts';
 import { isRunning, processId, type ProcessId } from './process-id.ts';
 import { machineOn, providerProgram, serveProvider } from './dev-provider.ts';
-import { usageError } from '../../daemon/cli/args.ts';
+import { usageError } from '../../daemon/commands/lookup.ts';
 
 type Progress = (text: string) => void;
 

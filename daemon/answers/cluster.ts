@@ -184,3 +184,45 @@ export interface ReconnectAnswer {
   /** With `dryRun`, the steps that would be taken. */
   readonly plan?: readonly string[];
 }
+
+export interface RestoreOutcome {
+  readonly createdAt: string;
+  /** What the backup contained, such as `{ service: 3, secret: 2 }`. */
+  readonly counts: Readonly<Record<string, number>>;
+  readonly operators: readonly string[];
+  readonly roles: readonly string[];
+  /** The other hosts of the backup, which must be invited again. */
+  readonly hosts: readonly string[];
+  /** The storage that waits for its data. */
+  readonly storage: readonly string[];
+  readonly notes: readonly string[];
+}
+
+export interface InitOutcome extends Omit<JoinOutcome, 'roles' | 'isHeld' | 'peer'> {
+  readonly operator: string;
+  /** The passphrase, if it was generated. It is shown once and never stored. */
+  readonly passphrase?: string;
+  /** The recovery key, which Trellis does not store. Omitted if it was written to `recoveryFile`. */
+  readonly recovery?: string;
+  readonly recoveryFile?: string;
+  /** Set if the cluster was created from a backup. */
+  readonly restored?: RestoreOutcome;
+}
+
+export interface JoinOutcome {
+  readonly clusterId: string;
+  readonly name: string;
+  readonly env: string;
+  readonly hostId: string;
+  readonly hostName: string;
+  readonly roles: readonly string[];
+  /** Set if the host gets no roles, secrets or vote until an operator accepts it. */
+  readonly isHeld?: true;
+  /** The peer that admitted this host. */
+  readonly peer: string;
+  /**
+   * Containers left from an earlier membership of this host, which were stopped and removed. Their data is kept.
+   * Omitted if there were none.
+   */
+  readonly ended?: readonly string[];
+}

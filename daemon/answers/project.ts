@@ -4,6 +4,7 @@ import type { UnmanagedVolume } from '../../plugins/container-runtime.ts';
 import type { Obstacle, Protection } from './protection.ts';
 import type { FormerProject } from './apply.ts';
 import type { ServiceState, WorkState } from './service.ts';
+import type { FilePermissions } from '../../crdt/compose/project-files.ts';
 
 /** The cluster details that a client needs to turn a Compose project of a given name into desired state. */
 export interface ProjectGround {
@@ -128,4 +129,14 @@ export interface ProjectRow {
 export interface ProjectDetails extends ProjectRow {
   /** The reasons of `protection` as sentences. Null until the project has been planned. */
   readonly obstacles: readonly Obstacle[] | null;
+}
+
+/** The salt in the hashes of a project's files, which prevents guessing their contents from a hash. */
+export interface ProjectSalt {
+  /** The salt, or null if none of the project's files has one. */
+  readonly salt: string | null;
+  /** The hashes of all files that the project has uploaded to the cluster. */
+  readonly names: readonly string[];
+  /** The owner and mode of the files that containers may write to, by hash. Omitted by older releases. */
+  readonly permissions?: Readonly<Record<string, Required<FilePermissions>>>;
 }

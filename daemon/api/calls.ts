@@ -11,7 +11,6 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { ClusterError, invalid, refuse } from '../base/errors.ts';
 import type { CallControl, Watched } from '../operations/bus.ts';
-import type { Caller } from '../operations/operation.ts';
 import type { CallInputBody, ClientLine } from '../answers/wire.ts';
 import { streamResponse } from './stream-response.ts';
 import { CallInput } from './call-input.ts';
@@ -19,6 +18,7 @@ import type { ApiContext } from './context.ts';
 import { randomToken } from '../trust/text-forms.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { invalidParams } from '../operations/param-errors.ts';
+import type { Caller } from '../trust/caller.ts';
 
 const callsMax = 128;
 /** Maximum number of concurrent calls per login, so that one login cannot use up the listener's limit. */

@@ -11,7 +11,6 @@ import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { addressGroup } from '../base/address-group.ts';
 import { asClusterError, ClusterError, errorTable, refuse, invalid } from '../base/errors.ts';
-import type { Caller } from '../operations/operation.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { introduceBodyBytesMax, introducePath } from '../trust/introduce.ts';
 import { joinBodyBytesMax } from '../trust/join-wire.ts';
@@ -30,6 +29,7 @@ import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import { linkNames } from '../../crdt/environments.ts';
 import { type Call, callOf } from '../commands/call.ts';
 import { parseJson } from '../operations/wire-lines.ts';
+import type { Caller } from '../trust/caller.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that

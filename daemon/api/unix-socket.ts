@@ -7,11 +7,11 @@ import { once } from 'node:events';
 import { chmodSync, chownSync, lstatSync, mkdirSync, unlinkSync } from 'node:fs';
 import type { Server } from 'node:http';
 import { dirname } from 'node:path';
-import { rootSocket } from '../cli/socket.ts';
 import { ClusterError, reasonOf } from '../base/errors.ts';
 import { readIfExists } from '../store/durable.ts';
 import { isCode } from '../base/system-calls.ts';
 import { tryConnect } from '../system/try-connect.ts';
+import { rootSocket } from '../base/paths.ts';
 
 const probeTimeoutMs = 1_000;
 const group = 'trellis';

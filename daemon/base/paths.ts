@@ -28,3 +28,6 @@ export function resolvePaths(
     (socket !== null ? dirname(socket) : options.isRoot ? '/run/trellis' : userRun);
   return { state, run, socket: socket ?? join(run, 'trellis.sock') };
 }
+
+/** Socket of a daemon that runs as root. All members of the group `trellis` can use it. */
+export const rootSocket = '/run/trellis/trellis.sock';

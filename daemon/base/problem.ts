@@ -59,3 +59,9 @@ export function objectRefs(
 export function keyOf({ kind, name }: ObjectRef): string {
   return `${kind} ${name}`;
 }
+
+/** Work on one object. `summary` stays the same while it lasts, and `details` shows its progress. */
+export interface BackgroundWork extends ObjectRef {
+  readonly summary: string;
+  readonly details: string;
+}

@@ -22,11 +22,13 @@ const packagedHomes = new Map<string, InstalledBy>([
   ['/usr/local/lib/trellis/current', 'container'],
 ]);
 
+const isSource = import.meta.filename.endsWith('.ts');
+
 let running: Build | undefined;
 
 /** Returns this process's build. Call it at startup, because a package upgrade replaces the files in `home`. */
 export function runningBuild(): Build {
-  return (running ??= buildAt(path.dirname(import.meta.dirname)));
+  return (running ??= buildAt(path.resolve(import.meta.dirname, isSource ? '../..' : '..')));
 }
 
 export function buildAt(home: string): Build {
@@ -45,8 +47,5 @@ export function buildAt(home: string): Build {
 
 /** Returns the CLI's main module: next to the daemon in a bundle, or the source file in development. */
 export function cliProgram(): string {
-  return path.join(
-    import.meta.dirname,
-    import.meta.filename.endsWith('.ts') ? 'cli/main.ts' : 'cli.mjs',
-  );
+  return path.join(import.meta.dirname, isSource ? '../cli/main.ts' : 'cli.mjs');
 }

@@ -1,6 +1,5 @@
 /** Time zone lookups that use the runtime's built-in time zone data. */
 import { isZoneAbbreviation } from '../../crdt/window-text.ts';
-import type { ZoneOffset } from '../plan/schedule/local-time.ts';
 import { unlessFailing } from './system-calls.ts';
 
 /** Caches one formatter per time zone, because creating one is slow. Null marks an unknown zone. */
@@ -33,3 +32,6 @@ function formatOf(zone: string): Intl.DateTimeFormat | null {
   formats.set(zone, made);
   return made;
 }
+
+/** Returns a zone's UTC offset in milliseconds at the given time, or null if the zone is unknown. */
+export type ZoneOffset = (zone: string, wallMs: number) => number | null;

@@ -8,9 +8,10 @@
 import { durationMs } from '../../crdt/durations.ts';
 import { ClusterError } from '../base/errors.ts';
 import { dockerEquivalent } from './docker-equivalents.ts';
-import type { Params } from './client.ts';
 import { suggest, suggestCommand } from '../base/suggest.ts';
 import { type Command, type Flag, type Positional, globalFlags } from '../commands/spec.ts';
+import type { Params } from '../commands/client.ts';
+import { findCommand, namesOfCommand, usageError, camelCase } from '../commands/lookup.ts';
 
 export interface Parsed {
   readonly command: Command;
@@ -23,28 +24,6 @@ export interface Parsed {
     readonly context?: string | undefined;
     readonly confirmedEnv?: string | undefined;
   };
-}
-
-/**
- * Finds the command with the longest name or alias at the start of `words`, and returns it with the number of words
- * that matched. Returns null if no command matches.
- */
-export function findCommand(
-  table: readonly Command[],
-  words: readonly string[],
-): { command: Command; taken: number } | null {
-  let best: { command: Command; taken: number } | null = null;
-  for (const command of table) {
-    for (const name of namesOfCommand(command)) {
-      const isPrefix = name.every((word, i) => words[i] === word);
-      if (isPrefix && name.length > (best?.taken ?? 0)) best = { command, taken: name.length };
-    }
-  }
-  return best;
-}
-
-function namesOfCommand({ words, alias }: Command): (readonly string[])[] {
-  return alias === undefined ? [words] : [words, alias];
 }
 
 /** Parses a command line. Throws a USAGE error for invalid input, with a suggestion if there is a close match. */
@@ -346,14 +325,6 @@ function bindPositionals(command: Command, given: readonly string[]): Record<str
   }
   if (at < given.length) throw unexpectedArgument(command, given[at]);
   return out;
-}
-
-export function usageError(reason: string, command: string): ClusterError {
-  return new ClusterError('USAGE', { reason, command });
-}
-
-export function camelCase(name: string): string {
-  return name.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
 /** Command names that people may expect, with what to use instead. */

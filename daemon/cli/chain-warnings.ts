@@ -1,9 +1,9 @@
 /** Shows the two warnings for an edit that the previous environment has not tested, and repeats the call once confirmed. */
 import { ClusterError } from '../base/errors.ts';
-import type { CallHooks, Client, Params } from './client.ts';
 import { plainText } from '../commands/plain-text.ts';
 import type { Parsed } from './args.ts';
-import type { Terminal } from './terminal.ts';
+import type { CallHooks, Client, Params } from '../commands/client.ts';
+import type { Terminal } from '../commands/terminal.ts';
 
 export function withChainWarnings(
   client: Client,

@@ -2,12 +2,10 @@
  * Shell completion. The shell scripts pass the typed words to `trellis __complete`, which prints one candidate per
  * line, followed by a tab and a description. Host, service and role names come from the daemon if it responds in time.
  */
-import { findCommand, findFlag, subcommands } from './args.ts';
-import type { Client } from './client.ts';
+import { findFlag, subcommands } from './args.ts';
 import { readContexts } from './contexts/saved.ts';
 import { plainText } from '../commands/plain-text.ts';
 import { commands } from '../commands/table.ts';
-import type { Terminal } from './terminal.ts';
 import type { CallName } from '../commands/call.ts';
 import {
   type Command,
@@ -16,6 +14,9 @@ import {
   type Positional,
   globalFlags,
 } from '../commands/spec.ts';
+import type { Client } from '../commands/client.ts';
+import type { Terminal } from '../commands/terminal.ts';
+import { findCommand } from '../commands/lookup.ts';
 
 /** Timeout for fetching names from the daemon. It is short because the shell blocks on every Tab press. */
 const namesTimeoutMs = 500;

@@ -1,6 +1,6 @@
 /** Asks before any command changes existing data, and repeats the call once confirmed. */
 import { ClusterError } from '../base/errors.ts';
-import type { Client } from './client.ts';
+import type { Client } from '../commands/client.ts';
 
 /** `ask` throws unless the user agrees to the lines. */
 export function withDataPrompt(

@@ -10,10 +10,10 @@ import { decodeFile } from '../../crdt/file/file-text.ts';
 import { isComposeText } from '../compose/compose-text.ts';
 import type { DesiredInput } from '../compose/file-input.ts';
 import { ClusterError } from '../base/errors.ts';
-import type { Params } from './client.ts';
 import type { Run } from '../commands/spec.ts';
 import { readLimited } from './read-file.ts';
 import { shellQuote } from '../../crdt/text.ts';
+import type { Params } from '../commands/client.ts';
 
 /** Maximum input file size. It allows for 8 MB of text even in UTF-16, which takes twice as much space. */
 const fileBytesMax = 17 << 20;

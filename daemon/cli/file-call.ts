@@ -7,11 +7,11 @@ import { describeDifference } from '../commands/views/project-report.ts';
 import { progressHooks, show, callOperation } from './show.ts';
 import { formatUnusedFiles } from '../commands/views/format-notes.ts';
 import { warningMark, type PlanRows, type ProgressCode } from '../answers/wire.ts';
-import type { Params } from './client.ts';
 import type { Run } from '../commands/spec.ts';
 import { applyConfirmedPlan } from '../commands/confirm.ts';
 import { plainText } from '../commands/plain-text.ts';
 import type { AnswerTo } from '../commands/call.ts';
+import type { Params } from '../commands/client.ts';
 
 /** Calls the command's operation with a file. Progress lines that are printed during the call are added to `printed`. */
 export async function callWithFile<Name extends 'desired/apply' | 'desired/diff' = 'desired/apply'>(

@@ -1,5 +1,5 @@
 /** Generates help text from the command table. */
-import { findCommand, subcommands } from './args.ts';
+import { subcommands } from './args.ts';
 import {
   type Command,
   type Flag,
@@ -8,7 +8,8 @@ import {
   sections,
   globalFlags,
 } from '../commands/spec.ts';
-import type { Style } from './terminal.ts';
+import type { Style } from '../commands/terminal.ts';
+import { findCommand } from '../commands/lookup.ts';
 
 const sectionTitles: Readonly<Record<Section, string>> = {
   cluster: 'Cluster and access',

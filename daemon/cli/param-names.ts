@@ -2,8 +2,8 @@
 import { olderParamProblems } from '../../crdt/older-reasons.ts';
 import { formatDuration } from '../../crdt/durations.ts';
 import { ClusterError } from '../base/errors.ts';
-import { camelCase } from './args.ts';
 import type { Command } from '../commands/spec.ts';
+import { camelCase } from '../commands/lookup.ts';
 
 export function withCliParamNames(
   error: unknown,

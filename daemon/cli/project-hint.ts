@@ -1,8 +1,8 @@
 /** Suggests the matching Trellis command when a user types a Compose command in a project's directory. */
 import { ClusterError } from '../base/errors.ts';
-import { usageError } from './args.ts';
 import { commandForProject } from './docker-equivalents.ts';
-import type { Terminal } from './terminal.ts';
+import type { Terminal } from '../commands/terminal.ts';
+import { usageError } from '../commands/lookup.ts';
 
 /**
  * Replaces a usage error with a project-specific hint if the current directory contains a project. Otherwise returns

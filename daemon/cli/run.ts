@@ -2,7 +2,7 @@
 import { homedir } from 'node:os';
 import { asClusterError, ClusterError, errorTable, refuse } from '../base/errors.ts';
 import { parseArgs, rejectForeignCommand, type Parsed } from './args.ts';
-import { makeClient, type Client, type Params, type TypedClient } from './client.ts';
+import { makeClient } from './client.ts';
 import { type Context, localContext, selectContext } from './contexts/saved.ts';
 import { Interrupted, interruptedExit } from './interrupted.ts';
 import { plainText } from '../commands/plain-text.ts';
@@ -10,11 +10,13 @@ import { show, callOperation, withProgressCleanup } from './show.ts';
 import { socketPath } from './socket.ts';
 import type { Command, Run } from '../commands/spec.ts';
 import { commands } from '../commands/table.ts';
-import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';
 import { withDataPrompt } from './data-prompt.ts';
 import { withEnvInHints } from '../commands/env-hints.ts';
 import { isWritable } from '../base/system-calls.ts';
+import type { Client, Params, TypedClient } from '../commands/client.ts';
+import type { Terminal } from '../commands/terminal.ts';
+import { loadHandler } from './load-handler.ts';
 
 type Connect = (socket: string, env?: unknown) => Client;
 
@@ -89,7 +91,8 @@ async function dispatch(
     ) as TypedClient,
   };
   try {
-    const handler = (await command.handler?.()) ?? { run: runPlain };
+    const handler =
+      command.handler === undefined ? { run: runPlain } : await loadHandler(command.handler);
     return await handler.run(run);
   } catch (error) {
     throw await inTermsOfCommand(error, run);

@@ -1,12 +1,12 @@
 /** Prints a command's progress and result, as text or as JSON. */
 import { warningMark, type ProgressCode } from '../answers/wire.ts';
-import { camelCase } from './args.ts';
 import { planTable } from '../commands/layout.ts';
 import { plainData, plainText } from '../commands/plain-text.ts';
 import type { Run } from '../commands/spec.ts';
-import type { CallHooks, Client, Params } from './client.ts';
 import { printsReport, withEnvInHints } from '../commands/env-hints.ts';
 import type { AnswerTo, CallName, CallParams } from '../commands/call.ts';
+import type { CallHooks, Client, Params } from '../commands/client.ts';
+import { camelCase } from '../commands/lookup.ts';
 
 /** The plan that a command has already printed with its progress, so that the result does not repeat it. */
 const printedPlans = new WeakMap<Run['options'], string>();

@@ -1,7 +1,4 @@
-import { resolvePaths } from '../base/paths.ts';
-
-/** Socket of a daemon that runs as root. All members of the group `trellis` can use it. */
-export const rootSocket = '/run/trellis/trellis.sock';
+import { resolvePaths, rootSocket } from '../base/paths.ts';
 
 /**
  * Returns the path of the local daemon's socket, using the same rules as the daemon. If the user runs no daemon of

@@ -1,5 +1,5 @@
 /** A call of an operation, typed by the command definitions. `npm run generate` updates the types of the parameters. */
-import type { Operations } from '../ui/client/api-types.ts';
+import type { Operations } from '../answers/api-types.ts';
 
 /** The answer of each operation, by its name. `cli/table.ts` fills it in. */
 export interface Answers {}

@@ -3,9 +3,9 @@
  * and OpenAPI description; `handle` in `operations/handle.ts` adds the implementation. The CLI loads every definition
  * when it starts, so definitions must not import anything heavy.
  */
-import type { Operation } from '../operations/operation.ts';
+import type { CallRules } from './access.ts';
 import type { Command, Flag, Positional, Section } from './spec.ts';
-import type { View } from '../cli/terminal.ts';
+import type { View } from './terminal.ts';
 
 /** Carries a type that `npm run generate` turns into a JSON Schema. */
 export interface Typed<Type> {
@@ -26,17 +26,7 @@ export interface CommandSpec<
 >
   extends
     Omit<ClientCommand, 'flags' | 'positionals' | 'examples' | 'view' | 'isFailure'>,
-    Pick<
-      Operation,
-      | 'access'
-      | 'isClusterWide'
-      | 'isOwnLogin'
-      | 'isMutation'
-      | 'isSocketOnly'
-      | 'otherEnv'
-      | 'endsLogin'
-      | 'timeLimitMs'
-    > {
+    CallRules {
   /**
    * Whether the caller can choose something that a host reads, writes or runs as root. If so, the implementation says
    * for which parameters; see `Operation.privilege`.

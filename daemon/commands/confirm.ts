@@ -3,12 +3,12 @@ import { olderSeenPlan } from '../../crdt/older-reasons.ts';
 import { ClusterError } from '../base/errors.ts';
 import { plainText } from './plain-text.ts';
 import type { Run, ToConfirm } from './spec.ts';
-import { makeStyle } from '../cli/terminal.ts';
 import { rollbackPreview } from './views/versions.ts';
 import { undoLines } from './views/history.ts';
-import type { Params } from '../cli/client.ts';
 import { callOperation } from '../cli/show.ts';
 import type { AnswerTo } from './call.ts';
+import type { Params } from './client.ts';
+import { makeStyle } from './terminal.ts';
 
 /**
  * Lists the consequences and asks for confirmation. Throws REFUSED_UNCONFIRMED if the user declines or standard input

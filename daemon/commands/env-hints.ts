@@ -1,7 +1,7 @@
 /** Adds the `--env` of the current command to the commands that it suggests, so that they reach the same environment. */
-import { findCommand } from '../cli/args.ts';
 import type { Run } from './spec.ts';
 import { shellQuote } from '../../crdt/text.ts';
+import { findCommand } from './lookup.ts';
 
 /** For these commands, `--env` means nothing, or something other than the one environment to act in. */
 const unscoped: readonly string[] = [

@@ -1,7 +1,7 @@
 /** Flags, arguments and access rules that many commands share. */
 import type { Flag, Positional, Run, ToConfirm } from './spec.ts';
 import { dryRun, edited } from './views/edits.ts';
-import type { Operation } from '../operations/operation.ts';
+import type { CallRules } from './access.ts';
 
 type FlagOptions = Omit<Flag, 'name' | 'kind' | 'value' | 'summary'>;
 
@@ -148,7 +148,7 @@ export const rolloutFlags = [
 export const reads = { access: 'viewer', privilege: 'none', isMutation: false } as const;
 
 /** The access rules of a command that changes something, but nothing that a host reads, writes or runs as root. */
-export function mutation<const Access extends Operation['access']>(access: Access) {
+export function mutation<const Access extends CallRules['access']>(access: Access) {
   return { access, privilege: 'none', isMutation: true } as const;
 }
 

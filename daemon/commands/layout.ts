@@ -2,7 +2,7 @@
 import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
 import { stripVTControlCharacters } from 'node:util';
 import type { PlanRows } from '../answers/wire.ts';
-import type { Style, View } from '../cli/terminal.ts';
+import type { Style, View } from './terminal.ts';
 
 const gap = '  ';
 /** Columns are never shrunk below this width to fit the terminal. */

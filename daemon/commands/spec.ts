@@ -1,8 +1,8 @@
 /** Types for the command table, which defines the CLI once for the parser, help, completion and tests. */
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
-import type { Params, TypedClient } from '../cli/client.ts';
-import type { Terminal, View } from '../cli/terminal.ts';
 import type { ClusterError } from '../base/errors.ts';
+import type { Params, TypedClient } from './client.ts';
+import type { Terminal, View } from './terminal.ts';
 
 /**
  * Where shell completion gets the candidates for an argument. Most values name a kind of object, such as 'host', whose
@@ -166,10 +166,39 @@ export interface Command {
   readonly confirm?: (run: Run) => Promise<ToConfirm>;
   /**
    * A custom implementation that replaces `call` and `view`. It is loaded only when the command runs, to keep startup
-   * fast.
+   * fast. A plugin imports its own, and the core names one of `cli/handlers/`.
    */
-  readonly handler?: () => Promise<Handler>;
+  readonly handler?: CoreHandler | (() => Promise<Handler>);
 }
+
+export type CoreHandler =
+  | 'apply'
+  | 'completion'
+  | 'context'
+  | 'daemon'
+  | 'deployments'
+  | 'dev'
+  | 'diff'
+  | 'doctor'
+  | 'down'
+  | 'events'
+  | 'exec'
+  | 'export'
+  | 'force'
+  | 'help'
+  | 'history'
+  | 'image-push'
+  | 'init'
+  | 'invite'
+  | 'job-run'
+  | 'join'
+  | 'live'
+  | 'lock'
+  | 'login'
+  | 'map'
+  | 'operator'
+  | 'plan'
+  | 'totp-enable';
 
 export interface ToConfirm {
   /** Lines that describe the consequences of the command. If empty, no confirmation is needed. */

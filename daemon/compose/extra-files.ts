@@ -6,8 +6,9 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
 import type { ProjectFiles, FilePermissions, Packed } from '../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../crdt/file/file-text.ts';
-import { Salting, type ProjectSalt } from './salt.ts';
+import { Salting } from './salt.ts';
 import { tarOf, type TarEntry } from './tar.ts';
+import type { ProjectSalt } from '../answers/project.ts';
 
 export interface ExtraFile {
   /** The path relative to the Compose file, such as 'conf/app.ini'. */

@@ -2,7 +2,7 @@
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import type { ApplyNotes } from '../answers/apply.ts';
 import type { ProjectReport } from '../commands/views/project-report.ts';
-import type { Params } from '../cli/client.ts';
+import type { Params } from '../commands/client.ts';
 
 export interface DesiredInput {
   /** The command's parameters, with `file` replaced by `text`, `fileName` and `source`. */

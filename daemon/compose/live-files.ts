@@ -6,8 +6,8 @@ import { writtenFiles } from '../../crdt/compose/written-files.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import type { Desired } from './file-input.ts';
-import type { ProjectSalt } from './salt.ts';
 import { invalid } from '../base/errors.ts';
+import type { ProjectSalt } from '../answers/project.ts';
 
 type Permissions = Required<FilePermissions>;
 

@@ -6,11 +6,11 @@ import { mountPathOf, putSecretsAdvice, secretsLevel } from '../../crdt/files/se
 import { firstLevel } from '../../crdt/levels.ts';
 import { listed } from '../../crdt/listed.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
-import type { Params } from '../cli/client.ts';
 import type { ProjectGround } from '../answers/project.ts';
 import type { Desired, ProjectInput } from './file-input.ts';
 import { invalid, refuse } from '../base/errors.ts';
 import { isSecretName } from '../../crdt/compose/secrets/guess.ts';
+import type { Params } from '../commands/client.ts';
 
 const flags = ['secret', 'plain'] as const;
 const namedMax = 20;

@@ -13,7 +13,7 @@ import { labelPattern } from '../../crdt/file/field-reader.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
 import { hostPorts, imagesOnHost } from './host-ports.ts';
 import { ClusterError, refuse } from '../base/errors.ts';
-import type { ProjectGround } from '../answers/project.ts';
+import type { ProjectGround, ProjectSalt } from '../answers/project.ts';
 import { clusterName, projectsDir } from '../../crdt/compose/project-name.ts';
 import {
   hasWritableMounts,
@@ -41,9 +41,7 @@ import { checkSharing, volumeNamesParam } from './shared-resources.ts';
 import { protectLiveFiles } from './live-files.ts';
 import { withoutNewLimits } from './older-hosts.ts';
 import { isCommit, type DesiredInput, type ProjectInput, type Desired } from './file-input.ts';
-import type { Params } from '../cli/client.ts';
 import { projectReport } from '../commands/views/project-report.ts';
-import type { ProjectSalt } from './salt.ts';
 import { projectTexts, type ComposeFile, type ProjectTexts } from './project-texts.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { refuseLost, type Trial } from './lost-variables.ts';
@@ -53,6 +51,7 @@ import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
 import { environmentsLevel } from '../../crdt/environments.ts';
 import type { CallParams, AnswerTo } from '../commands/call.ts';
+import type { Params } from '../commands/client.ts';
 
 /** The name of the role that is created and assigned to every host if no roles exist yet. */
 const firstRole = 'main';

@@ -4,22 +4,12 @@
  * a random salt that containers never see and that is known only to those who can read the files anyway. A project
  * keeps its salt, so unchanged files keep their hashes.
  */
-import type { FilePermissions } from '../../crdt/compose/project-files.ts';
 import { extraEntry, extraEntryText } from './tar.ts';
 import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js';
+import type { ProjectSalt } from '../answers/project.ts';
 
 const entryName = 'salt';
 const saltBytes = 16;
-
-/** The salt in the hashes of a project's files, which prevents guessing their contents from a hash. */
-export interface ProjectSalt {
-  /** The salt, or null if none of the project's files has one. */
-  readonly salt: string | null;
-  /** The hashes of all files that the project has uploaded to the cluster. */
-  readonly names: readonly string[];
-  /** The owner and mode of the files that containers may write to, by hash. Omitted by older releases. */
-  readonly permissions?: Readonly<Record<string, Required<FilePermissions>>>;
-}
 
 interface NamedArchive {
   readonly hash: string;

@@ -8,10 +8,10 @@ import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { bridgeNamesOf } from '../../crdt/containers/bridge-names.ts';
 import { volumeNamesLevel } from '../../crdt/file/project-origin.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
-import type { Params } from '../cli/client.ts';
 import { refuse } from '../base/errors.ts';
 import { isCommit } from './file-input.ts';
 import type { ProjectGround, ProjectResources } from '../answers/project.ts';
+import type { Params } from '../commands/client.ts';
 
 interface Problem {
   readonly reason: string;

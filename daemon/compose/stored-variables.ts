@@ -4,10 +4,10 @@ import type { ComposeProject } from '../../crdt/compose/read.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
 import { projectSettingsLevel } from '../../crdt/file/project-settings.ts';
 import { listed } from '../../crdt/listed.ts';
-import type { Params } from '../cli/client.ts';
 import type { ProjectGround } from '../answers/project.ts';
 import { secretsParam } from './project-secrets.ts';
 import type { ProjectTexts } from './project-texts.ts';
+import type { Params } from '../commands/client.ts';
 
 const namedMax = 50;
 

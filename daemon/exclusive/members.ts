@@ -11,3 +11,9 @@ export function envMembers(node: Pick<NodeApi, 'hosts'>): HostView[] {
 export function regularMembers(node: Pick<NodeApi, 'hosts'>): HostView[] {
   return envMembers(node).filter((host) => !isWitness(host));
 }
+
+/** Returns the hosts that are responding, optionally only those with a role. */
+export function aliveHosts(node: NodeApi, role?: string): readonly HostView[] {
+  const alive = node.hosts().filter(({ liveness }) => liveness === 'alive');
+  return role === undefined ? alive : alive.filter(({ roles }) => roles.includes(role));
+}

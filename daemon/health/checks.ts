@@ -1,11 +1,12 @@
 /** Runs the checks that plugins declare in their `hooks.ts`. */
 import { operationHookOwners, operationHooks } from '../../plugins/generated/hooks.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { BackgroundWork, Check, OperationHooks } from '../operations/operation-hooks.ts';
+import type { OperationHooks } from '../operations/operation-hooks.ts';
 import type { HookResult } from '../base/plugin-calls.ts';
-import type { Problem } from '../base/problem.ts';
+import type { Problem, BackgroundWork } from '../base/problem.ts';
 import type { HostRow } from '../answers/host.ts';
 import { stoppedNotes } from './state/stopped-roles.ts';
+import type { Check } from './check.ts';
 
 export function pluginChecks(): readonly Check[] {
   return operationHooks.flatMap(({ checks = [] }) => checks);

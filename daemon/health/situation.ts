@@ -16,9 +16,6 @@ import type { ConflictRow } from '../answers/history.ts';
 import type { EventRow, AlertRow } from '../answers/overview.ts';
 import type { HostRow, RoleRow } from '../answers/host.ts';
 import type { InstanceRow } from '../answers/service.ts';
-import { removedError } from '../operations/operation.ts';
-import { conflictRows } from '../operations/history/conflicts.ts';
-import { eventRows } from '../operations/overview/events.ts';
 import { hostRows, instanceRows, hasKnownState } from './state/host-rows.ts';
 import type { ExclusiveRow, QuorumAnswer } from '../answers/lease.ts';
 import { exclusiveRows } from './state/lease-rows.ts';
@@ -32,9 +29,7 @@ import {
 } from './state/remaining-instances.ts';
 import { overcommittedHosts, type Overcommitted } from '../plan/explain/overcommitted.ts';
 import { lostPrimaries, type LostPrimary } from './state/storage-copies.ts';
-import { isPlanStale, stepsWaiting } from '../operations/planning/planning.ts';
 import { quorumOf } from './state/quorum.ts';
-import { roleRows } from '../operations/hosts/role.ts';
 import type { RowCache } from './state/row-cache.ts';
 import { extraInstances, unheldStorage } from './services/service-rows.ts';
 import type { ServiceStatus } from './services/service-status.ts';
@@ -43,12 +38,15 @@ import { silentSince } from './state/unreachable-since.ts';
 import { serviceStates, withServiceState } from './services/service-states.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { backgroundWork, checkedProblems, hostNotes } from './checks.ts';
-import type { ObjectRef, Problem } from '../base/problem.ts';
-import type { BackgroundWork } from '../operations/operation-hooks.ts';
-import { isHome } from '../operations/environments/access.ts';
+import type { ObjectRef, Problem, BackgroundWork } from '../base/problem.ts';
 import { protectionOf } from './protection/protection.ts';
 import type { Protection } from '../answers/protection.ts';
 import { memoized } from '../../crdt/memoized.ts';
+import { removedError, isHome } from '../member/self.ts';
+import { conflictRows } from './state/conflict-rows.ts';
+import { roleRows } from './state/role-rows.ts';
+import { eventRows } from './state/event-rows.ts';
+import { isPlanStale, stepsWaiting } from './plans/waiting-steps.ts';
 
 /**
  * How long an alarm event affects the status. Unlike an alert, an event has no end, so it counts only while it is

@@ -1,6 +1,5 @@
 /** `trellis status`: compares the cluster with its desired state. It uses only local data, so it responds quickly. */
 import type { LeaseApi } from '../exclusive/api.ts';
-import { nodeOf, type Operation } from '../operations/operation.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { StatusAnswer } from '../answers/overview.ts';
 import type { HostRow } from '../answers/host.ts';
@@ -8,24 +7,15 @@ import type { ServiceRow } from '../answers/service.ts';
 import { serviceAlertKind } from './alerts/alert.ts';
 import { situationOf, type Situation } from './situation.ts';
 import { runText, isServiceHealthy } from '../answers/health-classes.ts';
-import { monitoringCommands as commands } from '../commands/core/monitoring.ts';
-import { handle } from '../operations/handle.ts';
 import { keyOf, type Problem } from '../base/problem.ts';
 import { isAdvisory } from './checks.ts';
-import { awaitsApproval } from '../operations/planning/planning.ts';
 import { firstLevel, networkLevel } from '../../crdt/levels.ts';
 import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
 import { formatReason } from '../answers/protection.ts';
 import { suspendedFailovers } from './findings/environment.ts';
 import { findingsIn } from './findings/findings.ts';
 import { formatYield } from './state/yielded-hosts.ts';
-
-export const statusOperations: readonly Operation[] = [
-  // `all` and `redundancy` affect only the CLI's text output. The response is always complete.
-  handle(commands.status, (context, given) =>
-    statusOf(nodeOf(context, given), context.clock.wallMs(), context.leases),
-  ),
-];
+import { awaitsApproval } from './plans/waiting-steps.ts';
 
 export function statusOf(
   node: NodeApi,

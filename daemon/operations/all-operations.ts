@@ -39,7 +39,6 @@ import { exportOperations } from './desired/export.ts';
 import { rollbackOperations } from './services/rollback.ts';
 import { roleOperations } from './hosts/role.ts';
 import { serviceOperations } from './services/service.ts';
-import { statusOperations } from '../health/status.ts';
 import type { HostTools } from './tools.ts';
 import { volumeOperations } from './images/volume.ts';
 import { daemonPlugins } from '../../plugins/generated/daemon.ts';
@@ -49,6 +48,7 @@ import { withEditOptions } from './edit-options.ts';
 import { Deployer } from './deployments/deployer.ts';
 import { deploymentOperations } from './deployments/operations.ts';
 import { ownEnvTools } from './environments/own-tools.ts';
+import { statusOperations } from './overview/status.ts';
 
 export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {
   readonly tools: HostTools;

@@ -13,26 +13,22 @@ import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import { asClusterError, ClusterError } from '../base/errors.ts';
 import { auditedParams } from './audit/audited-params.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
-import type { EditSession, NodeApi } from '../node-api.ts';
+import { envDoc, type EditSession, type NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../base/ports.ts';
-import { envDoc, removedError } from './operation.ts';
 import { notFound } from '../base/only-match.ts';
-import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
+import type { Operation, OperationContext, StreamIo } from './operation.ts';
 import { valueAt, invalidParams } from './param-errors.ts';
 import type { AuditEntry } from '../member/audit/audit-line.ts';
-import {
-  assertCanActIn,
-  assertExists,
-  assertHome,
-  forbidden,
-  isHome,
-} from './environments/access.ts';
+import { assertCanActIn, assertExists, forbidden } from './environments/access.ts';
 import { nearestHost, runOn } from './find-host.ts';
 import { nodeOfCall } from './environments/own-tools.ts';
 import type { AskFact } from '../member/current-facts.ts';
 import { Timers } from '../../plugins/timers.ts';
 import type { Call, TypedCall } from '../commands/call.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
+import type { Caller } from '../trust/caller.ts';
+import { removedError, assertHome, isHome } from '../member/self.ts';
+import type { Access } from '../commands/access.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
 const operationTimeLimitMs = 120_000;

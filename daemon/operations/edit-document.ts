@@ -1,8 +1,8 @@
 /** Promise-based helpers for changing the configuration that is replicated to all hosts. */
 import { pointerOf, type Edit, type LeafPut, type LeafValue } from '../../crdt/document/leaves.ts';
 import { ClusterError, reasonOf } from '../base/errors.ts';
-import type { DocName, EditReceipt, NodeApi } from '../node-api.ts';
-import { envDoc, nodeOf, sessionOf, type OperationContext } from './operation.ts';
+import { envDoc, type DocName, type EditReceipt, type NodeApi } from '../node-api.ts';
+import { nodeOf, sessionOf, type OperationContext } from './operation.ts';
 import { envMembers } from '../exclusive/members.ts';
 
 /** Builds the write of one of the environment's settings. Null removes the setting. */

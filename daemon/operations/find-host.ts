@@ -2,10 +2,10 @@
 import type { HostView } from '../../crdt/model.ts';
 import { ClusterError, refuse } from '../base/errors.ts';
 import type { NodeApi } from '../node-api.ts';
-import { removedError, type OperationContext, type StreamIo } from './operation.ts';
-import { assertHome, isHome } from './environments/access.ts';
+import type { OperationContext, StreamIo } from './operation.ts';
 import type { TypedCall } from '../commands/call.ts';
 import { notFound, onlyMatch } from '../base/only-match.ts';
+import { isHome, selfHost } from '../member/self.ts';
 
 export const idPrefixCharsMin = 6;
 
@@ -23,19 +23,6 @@ export function findHost(node: NodeApi, name: string): HostView {
   if (env === node.homeEnv && isHome(node)) throw notFound('host', name);
   const list = `trellis host ls --env ${env}`;
   throw new ClusterError('NOT_FOUND', { kind: `host in ${node.env}`, name, list });
-}
-
-export function selfHost(node: NodeApi): HostView {
-  assertHome(node);
-  const self = node.hosts().find((host) => host.id === node.self.host);
-  if (self !== undefined) return self;
-  throw removedError(node) ?? new ClusterError('DAEMON_STARTING');
-}
-
-/** Returns the hosts that are responding, optionally only those with a role. */
-export function aliveHosts(node: NodeApi, role?: string): readonly HostView[] {
-  const alive = node.hosts().filter(({ liveness }) => liveness === 'alive');
-  return role === undefined ? alive : alive.filter(({ roles }) => roles.includes(role));
 }
 
 /** Returns this host or, in another environment, one of its hosts that is online. */

@@ -1,10 +1,10 @@
 /** Turns a command's definition and its implementation into an operation, deriving the parameter schema and types. */
 import { z, type ZodType } from 'zod';
 import { nameSchema } from '../../crdt/records.ts';
-import { camelCase } from '../cli/args.ts';
 import type { AnswerOf, CommandSpec, Placement } from '../commands/command.ts';
 import type { Flag, Positional } from '../commands/spec.ts';
 import type { Operation, OperationContext } from './operation.ts';
+import { camelCase } from '../commands/lookup.ts';
 
 type Shape = Readonly<Record<string, ZodType>>;
 

@@ -6,8 +6,8 @@
 import { hex, type ObjectId } from '../../crdt/ids.ts';
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import { systemCrypto } from '../base/crypto.ts';
-import type { NodeApi } from '../node-api.ts';
-import { envDoc, type OperationContext } from './operation.ts';
+import { envDoc, type NodeApi } from '../node-api.ts';
+import type { OperationContext } from './operation.ts';
 
 const idBytes = 8;
 

@@ -4,7 +4,7 @@ import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import type { ObjectRef, Problem, Symptom } from '../base/problem.ts';
+import type { BackgroundWork } from '../base/problem.ts';
 import type { ProtectionReason } from '../answers/protection.ts';
 import type { KnownStorage } from '../map/input.ts';
 import type { NodeApi } from '../node-api.ts';
@@ -18,6 +18,7 @@ import type { Control, InitRequest } from './cluster/lifecycle.ts';
 import type { HostNote } from '../answers/host.ts';
 import type { Recommendation } from '../plan/explain/advice.ts';
 import type { CopySurvey, SoleCopy } from './data/copy-survey.ts';
+import type { Check } from '../health/check.ts';
 
 export interface OperationHooks {
   /** The plugin's keys for `trellis env set` and `trellis env show`. */
@@ -147,26 +148,6 @@ export interface ApplyValues {
   readonly looks?: Readonly<Record<string, unknown>> | undefined;
   readonly uploaded?: Readonly<Record<string, string>> | undefined;
   readonly dryRun: boolean;
-}
-
-export interface Check extends Pick<Problem, 'code' | 'severity'> {
-  /** How long a problem must last before it raises an alert. Defaults to no delay. */
-  readonly holdMs?: number;
-  /** Set if only the host that finds a problem can see it. That host's name is added to the subject and the text. */
-  readonly isLocal?: true;
-  /** Set if the alert reports a past event and nothing is failing now, so that `status` still succeeds. */
-  readonly isAdvisory?: true;
-  /** Set if the finding has the severity of the problem. Otherwise it is a warning. */
-  readonly gradesFinding?: true;
-  readonly skipsDoctor?: true;
-  /** Runs on every host once a second, so it must be fast and do no I/O. */
-  find(node: NodeApi, nowMs: number): readonly Symptom[];
-}
-
-/** Work on one object. `summary` stays the same while it lasts, and `details` shows its progress. */
-export interface BackgroundWork extends ObjectRef {
-  readonly summary: string;
-  readonly details: string;
 }
 
 export interface EnvSetting {

@@ -8,9 +8,8 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
-import type { DocName, EditReceipt, EditSession, NodeApi } from '../node-api.ts';
+import type { EditReceipt, EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../base/ports.ts';
-import type { Display } from '../trust/displays.ts';
 import type { PlanRows, ProgressCode } from '../answers/wire.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
 import type { Deployment } from '../../crdt/deployment-records.ts';
@@ -19,40 +18,14 @@ import type { TypedCall } from '../commands/call.ts';
 import type { Timers } from '../../plugins/timers.ts';
 import type { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import { ClusterError, invalid } from '../base/errors.ts';
+import type { Caller } from '../trust/caller.ts';
+import { refuseRemoved } from '../member/self.ts';
+import type { CallRules } from '../commands/access.ts';
 
-/** The caller of an operation. Without a login, the local root user can read everything and act on this host only. */
-export interface Caller {
-  readonly via: 'socket' | 'https' | 'peer';
-  /** The operator's session, or null for a local root user who has not logged in. */
-  readonly session: EditSession | null;
-  /** Set for a wall display, which can view the cluster's status without a session and call nothing else. */
-  readonly display?: Display;
-  /** The client's address for HTTPS calls, used for rate limiting and the audit log. */
-  readonly address?: string;
-  /** Set if another operation on this host makes the call. */
-  readonly isNested?: true;
-  /** Set if a person wants to be asked before a data change. It is the ticket of the changes that they have accepted. */
-  readonly confirmedData?: string;
-}
-
-/**
- * Who may call an operation.
- * - `public`: anyone who can reach the socket, even before a cluster exists.
- * - `viewer`: any logged-in operator, or anyone on the local socket.
- * - `local`: acts on this host only; open on the local socket, and otherwise like `operator`.
- * - `operator`, `admin`: a logged-in operator with that permission in the environment.
- */
-export type Access = 'public' | 'viewer' | 'local' | 'operator' | 'admin';
-
-export interface Operation<Params = unknown, Data = unknown> {
+export interface Operation<Params = unknown, Data = unknown> extends CallRules {
   readonly group: string;
   readonly command: string;
   readonly summary: string;
-  readonly access: Access;
-  /** Set if the operation affects all environments, so that the permission must apply to all of them. */
-  readonly isClusterWide?: true | undefined;
-  /** Set if the operation concerns the caller's own login, and so needs no permission in this environment. */
-  readonly isOwnLogin?: true | undefined;
   /** The parameters whose text the audit log may contain. */
   readonly publicParams?: ReadonlySet<string>;
   /**
@@ -61,25 +34,9 @@ export interface Operation<Params = unknown, Data = unknown> {
    * is audited. Root-level access through configuration fields is checked separately.
    */
   readonly privilege: 'none' | { of(params: Params): string | null };
-  /** Whether the operation changes anything. Such calls are recorded in the audit log. */
-  readonly isMutation: boolean;
   readonly params: ZodType<Params>;
   /** Whether the operation streams data through `io`, as events, logs and exec do. */
   readonly isStream?: boolean;
-  /** Whether the operation is available only on this host's Unix socket, as init and join are. */
-  readonly isSocketOnly?: boolean | undefined;
-  /**
-   * What happens if `env` names another environment. By default, the operation runs here with that environment's node,
-   * if the chain allows it.
-   * - `forward`: it runs on a host of that environment, unless the parameter `host` names one.
-   * - `refuse`: it fails. This is the default of socket-only operations.
-   * - `unchecked`: it runs here, and checks the chain itself if necessary.
-   */
-  readonly otherEnv?: 'forward' | 'refuse' | 'unchecked' | undefined;
-  /** Whether the operation may revoke the caller's own login and must still return its response. */
-  readonly endsLogin?: boolean | undefined;
-  /** The timeout of the operation. Defaults to `operationTimeLimitMs`, or to no timeout for streams. */
-  readonly timeLimitMs?: number | undefined;
   /** Without a rule, operators who are limited to projects cannot call the operation. */
   readonly projectRule?: ProjectRule | undefined;
   run(context: OperationContext, params: Params): Promise<Data>;
@@ -199,33 +156,8 @@ export function memberOf(context: OperationContext, given?: { env?: string | und
   return node;
 }
 
-/** Throws HOST_REMOVED if this host was removed. The error explains how to rejoin. */
-export function refuseRemoved(node: NodeApi): void {
-  const removed = removedError(node);
-  if (removed !== null) throw removed;
-}
-
 export function sessionOf(context: OperationContext, action: string): EditSession {
   const { session } = context.caller;
   if (session === null) throw new ClusterError('LOGIN_REQUIRED', { action });
   return session;
-}
-
-export function envDoc(node: Pick<NodeApi, 'env'>): DocName {
-  return `env/${node.env}`;
-}
-
-/** Returns the error that explains why this host is no longer a member, or null if it still is one. */
-export function removedError(node: NodeApi): ClusterError | null {
-  const exclusion = node.exclusion();
-  if (exclusion === null) return null;
-  if (exclusion.how === 'surplus') {
-    return new ClusterError('CONFLICT', {
-      reason:
-        'this host is excluded from the cluster: its invitation was used more often than allowed, or another host has the same ID',
-      todo: 'run `trellis leave` on this host, then join with a new invitation',
-    });
-  }
-  const reason = exclusion.how === 'left' ? 'it left the cluster' : exclusion.reason;
-  return new ClusterError('HOST_REMOVED', { cluster: node.clusterName, reason });
 }

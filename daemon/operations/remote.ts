@@ -28,7 +28,7 @@ import type { Clock, Log } from '../base/ports.ts';
 import { systemRandom } from '../base/random.ts';
 import type { RosterAccess } from '../trust/roster-access.ts';
 import type { Bus, CallControl, RemoteCaller } from './bus.ts';
-import type { Caller, StreamIo } from './operation.ts';
+import type { StreamIo } from './operation.ts';
 import { PastCalls } from './past-calls.ts';
 import type { ServerLine } from '../answers/wire.ts';
 import { fromWireError, toWireError } from './wire-error.ts';
@@ -38,6 +38,7 @@ import { jsonOrNull } from '../../crdt/json.ts';
 import type { Call } from '../commands/call.ts';
 import { parseJson } from './wire-lines.ts';
 import { notFound } from '../base/only-match.ts';
+import type { Caller } from '../trust/caller.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;

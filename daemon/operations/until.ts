@@ -3,8 +3,9 @@ import type { Hash } from '../../crdt/ids.ts';
 import { waitMsDefault, waitMsMax } from '../commands/flags.ts';
 import { ClusterError, type ErrorDetails } from '../base/errors.ts';
 import { hostNames } from '../member/host-names.ts';
-import { nodeOf, refuseRemoved, type OperationContext } from './operation.ts';
+import { nodeOf, type OperationContext } from './operation.ts';
 import { roundedSeconds } from '../base/format-time.ts';
+import { refuseRemoved } from '../member/self.ts';
 
 const recheckIntervalMs = 250;
 

@@ -27,9 +27,7 @@ import { Bus } from '../operations/bus.ts';
 import type {
   ClusterAccess,
   Control,
-  InitOutcome,
   InitRequest,
-  JoinOutcome,
   JoinRequest,
   LeaveOutcome,
   LeaveRequest,
@@ -68,6 +66,7 @@ import { auditTopic } from '../member/audit/audit-heads.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { DamagedFiles } from '../member/problems/damaged-files.ts';
 import { oneAtATime } from '../base/one-at-a-time.ts';
+import type { InitOutcome, JoinOutcome } from '../answers/cluster.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may

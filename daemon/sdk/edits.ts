@@ -25,7 +25,6 @@ export { approvalSetting } from '../operations/planning/approval-setting.ts';
 export {
   approverOf,
   isApprovalOn,
-  needsApproval,
   reportBypass,
   requestApproval,
 } from '../operations/planning/approval.ts';
@@ -33,12 +32,11 @@ export { inputsAfter, viewAfter } from '../operations/planning/plan-after.ts';
 export {
   commit,
   editAndPlan,
-  isPlanStale,
-  makePlan,
-  propose,
   proposeAfter,
   proposePresent,
   refuseUnseen,
   type EditOptions,
 } from '../operations/planning/planning.ts';
 export { compareDefinitions } from '../operations/history/compare-definitions.ts';
+export { makePlan, propose } from '../health/plans/proposal.ts';
+export { isPlanStale, needsApproval } from '../health/plans/waiting-steps.ts';

@@ -14,16 +14,9 @@ export {
   assertExists,
   assertLatest,
   forbidden,
-  isHome,
   mayView,
 } from '../operations/environments/access.ts';
-export {
-  findHost,
-  idPrefixCharsMin,
-  nearestHost,
-  runOn,
-  selfHost,
-} from '../operations/find-host.ts';
+export { findHost, idPrefixCharsMin, nearestHost, runOn } from '../operations/find-host.ts';
 export { handle, type ParamsOf } from '../operations/handle.ts';
 export { notFound, onlyMatch } from '../base/only-match.ts';
 export { reportStep } from '../operations/progress.ts';
@@ -35,4 +28,6 @@ export {
   permissionList,
   type PermissionFlags,
 } from '../operations/operators/permission-list.ts';
-export { makeClient, type TypedClient } from '../cli/client.ts';
+export { makeClient } from '../cli/client.ts';
+export { isHome, selfHost } from '../member/self.ts';
+export type { TypedClient } from '../commands/client.ts';

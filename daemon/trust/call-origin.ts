@@ -6,8 +6,8 @@ import { isBefore } from '../../crdt/environments.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import { ClusterError } from '../base/errors.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Caller } from '../operations/operation.ts';
 import type { Call } from '../commands/call.ts';
+import type { Caller } from './caller.ts';
 
 /** Logins and the witnesses of audit logs belong to the whole cluster. */
 const clusterWide: ReadonlySet<string> = new Set([

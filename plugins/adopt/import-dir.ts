@@ -16,7 +16,7 @@ import { isSameValue } from '../../crdt/same-value.ts';
 import { shellQuote } from '../../crdt/text.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { envDoc, nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { changeServices, waitForServices, workPuts } from '../../daemon/sdk/apply.ts';
 import { isApprovalOn } from '../../daemon/sdk/edits.ts';
 import { callOf, runOn } from '../../daemon/sdk/operations.ts';
@@ -36,6 +36,7 @@ import {
   type ImportRequest,
 } from './import-rules.ts';
 import { pinningPaths } from './mounts.ts';
+import { envDoc } from '../../daemon/node-api.ts';
 
 interface Import {
   readonly storage: Storage;

@@ -12,7 +12,6 @@ import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
-import { envDoc } from '../../daemon/operations/operation.ts';
 import { totpRequirement, type RosterAccess } from '../../daemon/sdk/trust.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { vaultKey } from '../secrets/service.ts';
@@ -21,6 +20,7 @@ import { writeArchive } from './archive.ts';
 import { countsOf, type Contents } from './contents.ts';
 import { awaitedHosts } from './restored-hosts.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
+import { envDoc } from '../../daemon/node-api.ts';
 
 /** Settings that describe the hosts or the operation of this cluster, and would be wrong in another. */
 const localSettings = [

@@ -1,6 +1,6 @@
 /** Reports deployments that wait for a person, and those whose services keep crashing. */
 import { firstOf } from '../../crdt/listed.ts';
-import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import {
   confirmCommand,
@@ -11,6 +11,7 @@ import {
   rollbackCommand,
   titleOf,
 } from '../../daemon/sdk/services.ts';
+import type { Check } from '../../daemon/health/check.ts';
 
 function about(project: string) {
   return { objects: [{ kind: 'project', name: project }], statusField: 'deployments' } as const;

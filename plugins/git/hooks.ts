@@ -3,7 +3,7 @@ import type { Edit } from '../../crdt/document/leaves.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { warningMark } from '../../daemon/answers/wire.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { viewAfter } from '../../daemon/sdk/edits.ts';
@@ -14,6 +14,7 @@ import { afterOutcome, deploymentPuts } from './outcome.ts';
 import { recordPuts, type GitProject, type GitRecord } from './schema.ts';
 import { failureOf, gitProjects, heldOf, holdOf, operatorOf, stallOf } from './status.ts';
 import { isAutomation } from '../../daemon/sdk/services.ts';
+import type { Check } from '../../daemon/health/check.ts';
 
 const rollbacks = new Set([
   'service/rollback',

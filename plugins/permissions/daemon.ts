@@ -2,11 +2,12 @@
 import commands from './commands.ts';
 import { segmentsOf } from '../../crdt/document/leaves.ts';
 import { Owners } from '../../crdt/privileges/owners.ts';
-import { envDoc, nodeOf } from '../../daemon/operations/operation.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
 import { changeGrants } from './grants.ts';
 import { projectRules } from './project-rules.ts';
+import { envDoc } from '../../daemon/node-api.ts';
 
 export default definePlugin({
   projectRules,

@@ -17,11 +17,12 @@ import {
 } from '../../crdt/privileges/project-claims.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import { invalid, refuse } from '../../daemon/base/errors.ts';
-import { envDoc, nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import type { ParamsOf } from '../../daemon/sdk/operations.ts';
 import type commands from './commands.ts';
+import { envDoc } from '../../daemon/node-api.ts';
 
 interface Grant {
   readonly kind: GrantKind;

@@ -3,13 +3,13 @@ import { count, listed } from '../../crdt/listed.ts';
 import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { HostNote } from '../../daemon/sdk/answers.ts';
-import type { Check } from '../../daemon/operations/operation-hooks.ts';
 import type { Reboot } from './protocol/records.ts';
 import type { ReleaseStatus } from './protocol/rules.ts';
 import { bootStatuses, drainsDisabledHosts, type BootStatus } from './status.ts';
 import { rebootText, withheldText } from './wording.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { utcSecond } from '../../daemon/base/timestamps.ts';
+import type { Check } from '../../daemon/health/check.ts';
 
 /** How long the reboot of a host without volatile secrets is reported. */
 const reportedMs = 3_600_000;

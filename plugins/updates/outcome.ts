@@ -3,11 +3,12 @@ import type { Deployment } from '../../crdt/deployment-records.ts';
 import { pointerOf, type Edit, type LeafPut } from '../../crdt/document/leaves.ts';
 import { namesIn } from '../../crdt/file/project-origin.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import { envDoc, nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { viewAfter } from '../../daemon/sdk/edits.ts';
 import { logCommand, restoreAdvice } from '../../daemon/sdk/services.ts';
 import { announce } from '../notifications/service.ts';
+import { envDoc } from '../../daemon/node-api.ts';
 
 const rejectedMax = 50;
 

@@ -18,9 +18,9 @@ import { buildEnvView } from '../../crdt/view.ts';
 import type { CommittedPlan, FactEntry, NodeApi } from '../../daemon/node-api.ts';
 import { systemCrypto } from '../../daemon/base/crypto.ts';
 import { plan } from '../../daemon/plan/plan.ts';
-import { propose } from '../../daemon/operations/planning/planning.ts';
 import { MemoryDocument } from '../property/plan/arbitraries.ts';
 import { fewestHosts } from '../property/plan/lower-bound.ts';
+import { propose } from '../../daemon/health/plans/proposal.ts';
 
 export interface MeasuredPlans {
   readonly firstMs: readonly number[];

@@ -4,7 +4,6 @@
  */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { InitOutcome } from '../../daemon/operations/cluster/lifecycle.ts';
 import type { OperatorRow } from '../../daemon/answers/operator.ts';
 import type { BackupAnswer, BackupStatus } from '../../plugins/cluster-backup/answers.ts';
 import { eventually } from '../await.ts';
@@ -12,6 +11,7 @@ import { TestCluster } from '../testbed/cluster.ts';
 import { filesWithValue } from '../testbed/find-value.ts';
 import { makeImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
+import type { InitOutcome } from '../../daemon/answers/cluster.ts';
 
 const withinMs = 60_000;
 const [password, token, repositoryPassword] = [1, 2, 3].map(() => randomBytes(15).toString('hex'));

@@ -1,11 +1,11 @@
 /** Links two clusters of one host each. The tests share the clusters and run in order. */
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { InitOutcome } from '../../daemon/operations/cluster/lifecycle.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
+import type { InitOutcome } from '../../daemon/answers/cluster.ts';
 
 const withinMs = 60_000;
 const [prod, dev] = [0, 1];

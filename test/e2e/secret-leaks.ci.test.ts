@@ -9,7 +9,6 @@ import { gunzipSync, zstdDecompressSync } from 'node:zlib';
 import { base32nopad } from '@scure/base';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import type { Client, Params } from '../../daemon/cli/client.ts';
 import { allOperations, type OperationsDeps } from '../../daemon/operations/all-operations.ts';
 import type { InviteAnswer } from '../../daemon/answers/invite.ts';
 import { totpCode } from '../../daemon/trust/second-factor.ts';
@@ -20,6 +19,7 @@ import { readParams, readsWithoutObject } from '../testbed/leak-reads.ts';
 import { Markers, type Audience } from '../testbed/markers.ts';
 import { Testbed } from '../testbed/testbed.ts';
 import { traceFile, TracedHost, transcript } from '../testbed/traced-host.ts';
+import type { Client, Params } from '../../daemon/commands/client.ts';
 
 type Fields = Record<'token' | 'code' | 'url' | 'recovery' | 'secret' | 'setup', string>;
 

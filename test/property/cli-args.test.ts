@@ -1,12 +1,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { camelCase, parseArgs } from '../../daemon/cli/args.ts';
+import { parseArgs } from '../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../daemon/cli/complete.ts';
 import { suggest } from '../../daemon/base/suggest.ts';
 import { commands } from '../../daemon/commands/table.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import { editDistance } from '../../crdt/text.ts';
 import { globalFlags } from '../../daemon/commands/spec.ts';
+import { camelCase } from '../../daemon/commands/lookup.ts';
 
 const known = [
   ...commands.flatMap((command) => command.words),

@@ -22,7 +22,7 @@ const coreFeatures: readonly Feature[] = [
     phrases: ['lease', 'guard', 'voters', 'exclusive:', 'follows:'],
   },
   { name: 'compose', dirs: ['crdt/compose', 'daemon/compose'], phrases: ['compose'] },
-  { name: 'web-ui', dirs: ['daemon/ui', 'daemon/live'], phrases: ['openPage'] },
+  { name: 'web-ui', dirs: ['daemon/ui', 'daemon/health/live'], phrases: ['openPage'] },
   { name: 'install', dirs: ['bootstrap'], phrases: ['install.sh', 'uninstall'] },
 ];
 

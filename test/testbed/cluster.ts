@@ -6,7 +6,6 @@ import { connect } from 'node:net';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { FromGuard, GuardStatus, ToGuard } from '../../daemon/lease/guard-api.ts';
 import { makeClient } from '../../daemon/cli/client.ts';
-import type { Params } from '../../daemon/cli/client.ts';
 import type { HostRow } from '../../daemon/answers/host.ts';
 import type { InstanceRow } from '../../daemon/answers/service.ts';
 import type { StatusAnswer } from '../../daemon/answers/overview.ts';
@@ -14,6 +13,7 @@ import { eventually } from '../await.ts';
 import { externalParentsOf, signalAll } from './process-tree.ts';
 import { Testbed } from './testbed.ts';
 import type { TestbedOptions } from './testbed.ts';
+import type { Params } from '../../daemon/commands/client.ts';
 
 export interface ClusterOptions extends TestbedOptions {
   /** The roles of each host, passed to `init` and `join`. */

@@ -1,6 +1,6 @@
 /** The read commands that the test for leaked secrets calls. */
-import type { Params } from '../../daemon/cli/client.ts';
 import type { TestCluster } from './cluster.ts';
+import type { Params } from '../../daemon/commands/client.ts';
 
 // Previews of these would overwrite the marked variables, and so might quote them.
 const file = {

@@ -2,10 +2,10 @@
 import { cpSync } from 'node:fs';
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
-import type { Params } from '../../daemon/cli/client.ts';
 import type { LogSearchAnswer, StoredLogLine } from '../../plugins/logs/answers.ts';
 import { eventually } from '../await.ts';
 import type { TestCluster } from './cluster.ts';
+import type { Params } from '../../daemon/commands/client.ts';
 
 const rsyslogDir = '/var/tmp/trellis-rsyslog';
 const unpack = `[ ! -d "$1" ] || exit 0; rm -rf "$1.draft"; mkdir "$1.draft"; cd "$1.draft"

@@ -4,10 +4,11 @@ import type { ClientRequest, IncomingMessage } from 'node:http';
 import { request, type RequestOptions } from 'node:https';
 import { join } from 'node:path';
 import type { HostProcess } from '../../bootstrap/local-cluster/local-host.ts';
-import { clientOver, makeClient, type Client, type Params } from '../../daemon/cli/client.ts';
+import { clientOver, makeClient } from '../../daemon/cli/client.ts';
 import { asClusterError } from '../../daemon/base/errors.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from './cluster.ts';
+import type { Client, Params } from '../../daemon/commands/client.ts';
 
 export const traceFile = '/run/execve.trace';
 

@@ -23,7 +23,7 @@ import { trackLeftovers } from './build-leftovers.ts';
 import { dockerfilePath } from './confinement.ts';
 import { findImages, localImage } from './local-images.ts';
 import { spawn, spawnSync } from 'node:child_process';
-import type { Terminal } from '../terminal.ts';
+import type { Terminal } from '../../commands/terminal.ts';
 
 /**
  * Builds the required images and returns their names, with those that were pulled instead. Rejects like `buildImage`,

@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import type { ImageBuild } from '../../../crdt/compose/image-build.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { isRecord, jsonOrNull } from '../../../crdt/json.ts';
-import type { Terminal } from '../terminal.ts';
+import type { Terminal } from '../../commands/terminal.ts';
 
 /** The current build and the one before it. */
 const buildsKeptMax = 2;

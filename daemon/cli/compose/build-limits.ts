@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { parseDockerSize } from '../../../crdt/compose/docker-size.ts';
 import { ClusterError, invalid, reasonOf } from '../../base/errors.ts';
 import type { Run } from '../../commands/spec.ts';
-import type { Terminal } from '../terminal.ts';
+import type { Terminal } from '../../commands/terminal.ts';
 
 /** An absent field is no limit. */
 export interface BuildLimits {

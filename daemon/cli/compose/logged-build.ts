@@ -3,8 +3,8 @@ import { definedFields } from '../../base/defined.ts';
 import { Masker } from '../../base/masker.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { BuildLog } from '../../operations/deployments/build-log.ts';
-import type { Params } from '../client.ts';
 import type { Run } from '../../commands/spec.ts';
+import type { Params } from '../../commands/client.ts';
 
 export async function withBuildLog<T>(
   run: Run,

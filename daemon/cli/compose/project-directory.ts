@@ -18,10 +18,11 @@ import type {
 } from '../../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../../crdt/file/file-text.ts';
 import { reasonOf, invalid } from '../../base/errors.ts';
-import { Salting, type ProjectSalt } from '../../compose/salt.ts';
+import { Salting } from '../../compose/salt.ts';
 import { archiveBytesMax, tarOf, type TarEntry } from '../../compose/tar.ts';
 import type { Confinement } from './confinement.ts';
 import { unlessFailing } from '../../base/system-calls.ts';
+import type { ProjectSalt } from '../../answers/project.ts';
 
 interface ProjectDirectory extends ProjectFiles {
   /**

@@ -4,10 +4,11 @@ import { request } from 'node:https';
 import { checkServerIdentity } from 'node:tls';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
 import type { InfoAnswer } from '../../answers/cluster.ts';
-import { clientOver, type Transport, type TypedClient } from '../client.ts';
-import type { Terminal } from '../terminal.ts';
+import { clientOver, type Transport } from '../client.ts';
 import type { Context, ContextHost } from './saved.ts';
 import { connectBySsh } from './ssh.ts';
+import type { TypedClient } from '../../commands/client.ts';
+import type { Terminal } from '../../commands/terminal.ts';
 
 export const connectMsMax = 5_000;
 const responseMsMax = 10_000;

@@ -1,16 +1,11 @@
 /** Runs a command on the first usable host of a context. A call is never repeated on another host, since it may have had an effect. */
 import { ClusterError, reasonOf } from '../../base/errors.ts';
-import {
-  type CallHooks,
-  type Client,
-  clientOver,
-  type DuplexCall,
-  type Params,
-} from '../client.ts';
+import { clientOver } from '../client.ts';
 import { plainText } from '../../commands/plain-text.ts';
-import type { Terminal } from '../terminal.ts';
 import { type Connection, connectTo, identify } from './connection.ts';
 import { type Context, type ContextHost, updateContexts } from './saved.ts';
+import type { CallHooks, Client, DuplexCall, Params } from '../../commands/client.ts';
+import type { Terminal } from '../../commands/terminal.ts';
 
 /** How long a host that could not be used is tried only as a last resort. */
 const avoidMs = 600_000;

@@ -2,8 +2,8 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
-import type { Terminal } from '../terminal.ts';
-import { usageError } from '../args.ts';
+import type { Terminal } from '../../commands/terminal.ts';
+import { usageError } from '../../commands/lookup.ts';
 
 export interface ContextHost {
   /** `ssh://[USER@]HOST[:PORT]` or `https://HOST[:PORT]`. */

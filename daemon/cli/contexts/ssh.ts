@@ -10,7 +10,7 @@ import { createConnection } from 'node:net';
 import { Duplex } from 'node:stream';
 import { reasonOf } from '../../base/errors.ts';
 import { type Transport, unreachableError } from '../client.ts';
-import type { Terminal } from '../terminal.ts';
+import type { Terminal } from '../../commands/terminal.ts';
 
 /** The relay prints this first, which separates it from the output of login scripts. */
 const greeting = 'trellis-relay 1\n';

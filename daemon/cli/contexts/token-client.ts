@@ -5,9 +5,10 @@ import { isIP } from 'node:net';
 import { connect } from 'node:tls';
 import { ClusterError, invalid, reasonOf } from '../../base/errors.ts';
 import { fingerprintOf, parseToken } from '../../trust/token-text.ts';
-import { clientOver, makeClient, type Client } from '../client.ts';
-import type { Terminal } from '../terminal.ts';
+import { clientOver, makeClient } from '../client.ts';
 import { connectMsMax, overHttps } from './connection.ts';
+import type { Client } from '../../commands/client.ts';
+import type { Terminal } from '../../commands/terminal.ts';
 
 export async function tokenClient(
   terminal: Terminal,

@@ -15,11 +15,11 @@ import {
   printNotes,
 } from '../file-call.ts';
 import { plainText } from '../../commands/plain-text.ts';
-import type { Params } from '../client.ts';
 import type { Run } from '../../commands/spec.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { definedFields } from '../../base/defined.ts';
+import type { Params } from '../../commands/client.ts';
 
 export async function run(run: Run): Promise<void> {
   const input = await desiredInput(run, { isNeeded: true });

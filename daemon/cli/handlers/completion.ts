@@ -1,6 +1,6 @@
 /** Implements `trellis completion SHELL`, which prints a script that calls `trellis __complete` on every Tab press. */
 import type { Run } from '../../commands/spec.ts';
-import { usageError } from '../args.ts';
+import { usageError } from '../../commands/lookup.ts';
 
 export async function run({ params, terminal }: Run): Promise<void> {
   const script = completionScript(String(params['shell']));

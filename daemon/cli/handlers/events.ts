@@ -9,8 +9,8 @@ import type { Run } from '../../commands/spec.ts';
 import { count } from '../../../crdt/listed.ts';
 import { maxFlag } from '../../commands/flags.ts';
 import { state, when } from '../../commands/layout.ts';
-import type { Style } from '../terminal.ts';
-import { usageError } from '../args.ts';
+import type { Style } from '../../commands/terminal.ts';
+import { usageError } from '../../commands/lookup.ts';
 
 export async function run(run: Run): Promise<void> {
   const { terminal, options } = run;

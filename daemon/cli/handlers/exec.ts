@@ -7,11 +7,11 @@
  */
 import type { OutputChunk, ExecAnswer } from '../../answers/wire.ts';
 import { ClusterError } from '../../base/errors.ts';
-import type { DuplexCall } from '../client.ts';
 import type { Run } from '../../commands/spec.ts';
 import { terminalSize } from '../terminal.ts';
 import type { CallParams } from '../../commands/call.ts';
 import { show } from '../show.ts';
+import type { DuplexCall } from '../../commands/client.ts';
 
 const scripts: Readonly<Record<string, string>> = {
   shell: 'command -v bash >/dev/null && exec bash; exec sh',

@@ -15,7 +15,7 @@ import { ClusterError } from '../../base/errors.ts';
 import { columns, wrappedList } from '../help.ts';
 import type { Run } from '../../commands/spec.ts';
 import { suggest } from '../../base/suggest.ts';
-import type { Style } from '../terminal.ts';
+import type { Style } from '../../commands/terminal.ts';
 
 const closestMax = 3;
 const plainColumns = 100;

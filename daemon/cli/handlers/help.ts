@@ -1,7 +1,8 @@
 /** Implements `trellis help [COMMAND]` and `trellis help file [FIELD]`. */
-import { findCommand, parseArgs, rejectForeignCommand, usageError } from '../args.ts';
+import { parseArgs, rejectForeignCommand } from '../args.ts';
 import { allCommands, commandHelp, groupHelp, overview } from '../help.ts';
 import type { Run } from '../../commands/spec.ts';
+import { findCommand, usageError } from '../../commands/lookup.ts';
 
 export async function run(run: Run): Promise<void> {
   const { params, terminal } = run;

@@ -1,13 +1,13 @@
 /** Implements `trellis init`, which creates a new cluster, empty or from a backup. */
 import { resolve } from 'node:path';
 import { asClusterError, ClusterError } from '../../base/errors.ts';
-import type { Params } from '../client.ts';
 import { knownPassphrase, newPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { readTextFile, recoveryIn } from '../passphrase.ts';
 import { show, callOperation } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import { clusterCreated } from '../../commands/views/cluster.ts';
 import { loginLink } from '../../commands/views/operators.ts';
+import type { Params } from '../../commands/client.ts';
 
 export async function run(run: Run): Promise<void> {
   const { passphraseFile: _, keyFile, recoveryFile, restore, ...params } = run.params;

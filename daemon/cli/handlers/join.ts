@@ -7,7 +7,7 @@ import type { Run } from '../../commands/spec.ts';
 import { joinedCluster } from '../../commands/views/cluster.ts';
 import { callOperation, show } from '../show.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
-import { usageError } from '../args.ts';
+import { usageError } from '../../commands/lookup.ts';
 
 interface Ticket {
   readonly code: string;

@@ -8,7 +8,7 @@ import { when } from '../../commands/layout.ts';
 import { plainText } from '../../commands/plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
-import type { Style } from '../terminal.ts';
+import type { Style } from '../../commands/terminal.ts';
 
 export async function run(run: Run): Promise<number> {
   const { terminal, options, params } = run;

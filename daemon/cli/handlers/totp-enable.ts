@@ -3,7 +3,7 @@ import type { TotpEnabled } from '../../answers/operator.ts';
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { callOperation, show } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
-import { usageError } from '../args.ts';
+import { usageError } from '../../commands/lookup.ts';
 
 export async function run(run: Run): Promise<void> {
   const { passphraseFile: _, setup, code, ...rest } = run.params;

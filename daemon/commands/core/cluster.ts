@@ -20,9 +20,14 @@ import {
   loggedOut,
 } from '../views/cluster.ts';
 import { loginLink } from '../views/operators.ts';
-import type { LeaveAnswer, OwnLogoutAnswer, WhoAnswer } from '../../answers/cluster.ts';
+import type {
+  LeaveAnswer,
+  OwnLogoutAnswer,
+  WhoAnswer,
+  InitOutcome,
+  JoinOutcome,
+} from '../../answers/cluster.ts';
 import type { InviteAnswer, InviteRow, InviteWatchAnswer } from '../../answers/invite.ts';
-import type { InitOutcome, JoinOutcome } from '../../operations/cluster/lifecycle.ts';
 import type { LoginAnswer, LoginLinkAnswer, LogoutAnswer } from '../../answers/operator.ts';
 
 const joinTimeLimitMs = 300_000;
@@ -91,7 +96,7 @@ export const clusterCommands = section('cluster', {
       stringFlag('log-level', 'LEVEL', 'Log level: debug, info, warn or error'),
     ],
     examples: ['trellis daemon', 'trellis daemon --state /srv/t2 --listen /ip4/0.0.0.0/tcp/7450'],
-    handler: () => import('../../cli/handlers/daemon.ts'),
+    handler: 'daemon',
   },
   init: command({
     summary: 'Create a new cluster with this host as its first member',
@@ -133,7 +138,7 @@ export const clusterCommands = section('cluster', {
     ],
     audited: ['recoveryFile', 'restore'],
     answer: typed<InitOutcome>(),
-    handler: () => import('../../cli/handlers/init.ts'),
+    handler: 'init',
   }),
   invite: command({
     summary: 'Print a one-line command that joins a new host to the cluster',
@@ -186,7 +191,7 @@ export const clusterCommands = section('cluster', {
     otherEnv: 'unchecked',
     audited: ['form', 'addrs'],
     answer: typed<InviteAnswer>(),
-    handler: () => import('../../cli/handlers/invite.ts'),
+    handler: 'invite',
   }),
   'invite ls': command({
     summary: 'List invitations and the hosts that are joining with them',
@@ -259,7 +264,7 @@ export const clusterCommands = section('cluster', {
     ],
     audited: ['peers'],
     answer: typed<JoinOutcome>(),
-    handler: () => import('../../cli/handlers/join.ts'),
+    handler: 'join',
   }),
   leave: command({
     summary: 'Leave the cluster gracefully and clean up this host',
@@ -296,7 +301,7 @@ export const clusterCommands = section('cluster', {
     examples: ['trellis login', 'trellis login --operator ada --passphrase-file pass'],
     call: 'operator/login',
     answer: typed<LoginAnswer>(),
-    handler: () => import('../../cli/handlers/login.ts'),
+    handler: 'login',
   }),
   ui: command({
     summary: 'Print a one-time login link for the web UI',

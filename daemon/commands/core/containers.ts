@@ -184,7 +184,7 @@ export const containerCommands = section('services', {
     answer: typed<ExecAnswer>(),
     messages: typed<OutputChunk>(),
     input: typed<ClientLine>(),
-    handler: () => import('../../cli/handlers/exec.ts'),
+    handler: 'exec',
   }),
   console: {
     call: 'service/exec',
@@ -193,7 +193,7 @@ export const containerCommands = section('services', {
     positionals: [anyServiceArg],
     flags: [onlyHostFlag, instanceFlag, ...execContextFlags],
     examples: ['trellis console site'],
-    handler: () => import('../../cli/handlers/exec.ts'),
+    handler: 'exec',
   },
   shell: {
     call: 'service/exec',
@@ -201,7 +201,7 @@ export const containerCommands = section('services', {
     positionals: [anyServiceArg],
     flags: [onlyHostFlag, instanceFlag, ...execContextFlags],
     examples: ['trellis shell site', 'trellis shell site --instance site-1'],
-    handler: () => import('../../cli/handlers/exec.ts'),
+    handler: 'exec',
   },
   'instance logs': command({
     summary: 'Show the logs of an instance on this host',
@@ -245,7 +245,7 @@ export const containerCommands = section('services', {
     audited: ['image', 'manifest'],
     answer: typed<ImageRow & EditAnswer>(),
     view: imagePush,
-    handler: () => import('../../cli/handlers/image-push.ts'),
+    handler: 'image-push',
   }),
   'image ls': command({
     summary: 'List the images stored in the cluster',

@@ -1,9 +1,8 @@
 /** The commands that connect the CLI to a cluster from another machine. */
 import { section } from '../command.ts';
-import type { Handler } from '../spec.ts';
 import { stringFlag } from '../flags.ts';
 
-const handler = (): Promise<Handler> => import('../../cli/handlers/context.ts');
+const handler = 'context';
 const name = { name: 'NAME', param: 'name', complete: 'context' } as const;
 
 export const contextCommands = section('cluster', {

@@ -57,7 +57,7 @@ export const deploymentCommands = section('services', {
     ],
     answer: typed<readonly DeploymentRow[]>(),
     view: deploymentList,
-    handler: () => import('../../cli/handlers/deployments.ts'),
+    handler: 'deployments',
   }),
   'project deployment-log': command({
     summary: 'Stream the log of a deployment',

@@ -30,11 +30,11 @@ import {
   planSpread,
 } from '../views/desired.ts';
 import { historyList, undone } from '../views/history.ts';
-import type { ProjectSalt } from '../../compose/salt.ts';
 import type { ApplyAnswer, DiffAnswer, ExportedText } from '../../answers/desired.ts';
 import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import type { ConflictRow, HistoryRow, UndoAnswer } from '../../answers/history.ts';
 import type { ClientLine } from '../../answers/wire.ts';
+import type { ProjectSalt } from '../../answers/project.ts';
 
 const fileFlag = stringFlag(
   'file',
@@ -210,7 +210,7 @@ export const desiredCommands = section('desired state', {
     audited: ['fileName', 'firstRole', 'directory', 'profiles', 'commit'],
     answer: typed<ApplyAnswer>(),
     view: applyReport,
-    handler: () => import('../../cli/handlers/apply.ts'),
+    handler: 'apply',
   }),
   down: {
     summary: 'Remove everything that a Compose or desired-state file created',
@@ -238,7 +238,7 @@ export const desiredCommands = section('desired state', {
     ],
     call: 'desired/apply',
     view: applyReport,
-    handler: () => import('../../cli/handlers/down.ts'),
+    handler: 'down',
   },
   diff: command({
     summary: 'Show which fields applying a file would change',
@@ -250,7 +250,7 @@ export const desiredCommands = section('desired state', {
     call: 'desired/diff',
     answer: typed<DiffAnswer>(),
     view: diffReport,
-    handler: () => import('../../cli/handlers/diff.ts'),
+    handler: 'diff',
   }),
   export: command({
     summary: 'Export the desired state as a file for `trellis apply`',
@@ -271,7 +271,7 @@ export const desiredCommands = section('desired state', {
     ],
     call: 'desired/export',
     answer: typed<ExportedText | Readonly<Record<string, unknown>>>(),
-    handler: () => import('../../cli/handlers/export.ts'),
+    handler: 'export',
   }),
   plan: command({
     summary: 'Preview what would change in the cluster, and why',
@@ -307,7 +307,7 @@ export const desiredCommands = section('desired state', {
     call: 'plan/show',
     answer: typed<PlanAnswer>(),
     view: planReport,
-    handler: () => import('../../cli/handlers/plan.ts'),
+    handler: 'plan',
   }),
   'plan apply': command({
     summary: 'Apply a plan exactly as `trellis plan` showed it',
@@ -388,7 +388,7 @@ export const desiredCommands = section('desired state', {
     call: 'history/ls',
     answer: typed<readonly HistoryRow[]>(),
     view: historyList,
-    handler: () => import('../../cli/handlers/history.ts'),
+    handler: 'history',
   }),
   'history undo': command({
     summary: 'Undo an edit, keeping any later edits',

@@ -27,7 +27,7 @@ export const jobCommands = section('services', {
     ],
     examples: ['trellis job run backup', 'trellis job run backup --follow'],
     answer: typed<RunRow>(),
-    handler: () => import('../../cli/handlers/job-run.ts'),
+    handler: 'job-run',
   }),
   'job history': command({
     summary: 'Show the last ten runs of a job',

@@ -224,7 +224,7 @@ export const leaseCommands = section('leases', {
     audited: ['confirm'],
     answer: typed<MoveAnswer>(),
     view: moveSummary,
-    handler: () => import('../../cli/handlers/force.ts'),
+    handler: 'force',
   }),
   lock: {
     summary: 'Run a command while holding a cluster-wide lock',
@@ -246,7 +246,7 @@ export const leaseCommands = section('leases', {
       'trellis lock backup -- /usr/local/bin/backup',
       'trellis lock deploy --wait 2m -- make deploy',
     ],
-    handler: () => import('../../cli/handlers/lock.ts'),
+    handler: 'lock',
   },
   'lock prepare': command({
     summary: 'Get the details that a command needs to request a lock from the guard process',
@@ -401,6 +401,6 @@ export const leaseCommands = section('leases', {
     audited: ['confirm'],
     answer: typed<ForceVotersAnswer>(),
     view: ({ env, voters }) => `the voters of ${env} are now ${voters.join(', ')}`,
-    handler: () => import('../../cli/handlers/force.ts'),
+    handler: 'force',
   }),
 });

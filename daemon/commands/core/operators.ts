@@ -122,7 +122,7 @@ export const operatorCommands = section('cluster', {
     ],
     examples: ['trellis operator enter', 'trellis operator enter --code-file code'],
     answer: typed<EnterAnswer>(),
-    handler: () => import('../../cli/handlers/operator.ts'),
+    handler: 'operator',
   }),
   'operator grant': command({
     summary: 'Grant an additional permission to an operator',
@@ -207,7 +207,7 @@ export const operatorCommands = section('cluster', {
     ],
     examples: ['trellis operator passwd', 'trellis operator passwd --new-key'],
     answer: typed<PassphraseAnswer>(),
-    handler: () => import('../../cli/handlers/operator.ts'),
+    handler: 'operator',
   }),
   'operator recover': command({
     summary: 'Create a new admin using the recovery key',
@@ -232,6 +232,6 @@ export const operatorCommands = section('cluster', {
     ],
     examples: ['trellis operator recover --check', 'trellis operator recover --without ben'],
     answer: typed<RecoverAnswer>(),
-    handler: () => import('../../cli/handlers/operator.ts'),
+    handler: 'operator',
   }),
 });

@@ -31,7 +31,7 @@ export const totpCommands = section('cluster', {
     ],
     examples: ['trellis totp enable'],
     answer: typed<TotpEnabled>(),
-    handler: () => import('../../cli/handlers/totp-enable.ts'),
+    handler: 'totp-enable',
   }),
   'totp disable': command({
     summary: 'Remove your second factor and its recovery codes',
@@ -40,7 +40,7 @@ export const totpCommands = section('cluster', {
     examples: ['trellis totp disable'],
     answer: typed<TotpStatus>(),
     view: totpStatus,
-    handler: () => import('../../cli/handlers/login.ts'),
+    handler: 'login',
   }),
   'totp reset': command({
     summary: 'Remove the second factor of an operator who has lost it',

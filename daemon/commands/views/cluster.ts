@@ -2,16 +2,17 @@
 import type { LogoutAnswer, LoginAnswer } from '../../answers/operator.ts';
 import type { InviteRow, InviteWatchAnswer, InviteAnswer } from '../../answers/invite.ts';
 import { formatInviteProgress } from './format-invite-progress.ts';
+import { pairs, when, listView } from '../layout.ts';
+import { count } from '../../../crdt/listed.ts';
+import { passphraseLines } from './operators.ts';
 import type {
+  LeaveAnswer,
+  WhoAnswer,
   JoinOutcome,
   InitOutcome,
   RestoreOutcome,
-} from '../../operations/cluster/lifecycle.ts';
-import { pairs, when, listView } from '../layout.ts';
-import type { ViewContext } from '../../cli/terminal.ts';
-import { count } from '../../../crdt/listed.ts';
-import { passphraseLines } from './operators.ts';
-import type { LeaveAnswer, WhoAnswer } from '../../answers/cluster.ts';
+} from '../../answers/cluster.ts';
+import type { ViewContext } from '../terminal.ts';
 
 export function clusterCreated(data: InitOutcome, { style }: ViewContext): string {
   const lines = [`Created cluster ${style.bold(data.name)} with this host as ${data.hostName}.`];

@@ -1,7 +1,7 @@
 /** Formats the deployments of a project. */
 import type { DeploymentRow } from '../../answers/deployment.ts';
 import { listView, when } from '../layout.ts';
-import type { ViewContext } from '../../cli/terminal.ts';
+import type { ViewContext } from '../terminal.ts';
 
 const table = listView<DeploymentRow>('no deployments are recorded', (row) => ({
   NUMBER: String(row.number),

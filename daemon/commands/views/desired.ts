@@ -4,7 +4,6 @@ import type { ConflictRow } from '../../answers/history.ts';
 import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../answers/edit.ts';
 import { inFileSyntax, formatUndoChange } from './format-change.ts';
 import { value, when, recordTable } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { foreignLines, noteLines, planLines, privilegeLines, summaryLines } from './parts.ts';
 import { newsIn, outcomeLines, projectPlan, serviceLines, verdictLines } from './project-apply.ts';
 import type { ProjectOutline } from '../../answers/apply.ts';
@@ -19,7 +18,8 @@ import {
 } from './project-report.ts';
 import { count, listed, firstOf } from '../../../crdt/listed.ts';
 import { shellQuote } from '../../../crdt/text.ts';
-import { camelCase } from '../../cli/args.ts';
+import type { Style, ViewContext } from '../terminal.ts';
+import { camelCase } from '../lookup.ts';
 
 const valueCharsMax = 60;
 const briefChangesMax = 10;

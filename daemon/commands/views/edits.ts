@@ -1,7 +1,7 @@
 /** Formats the response of commands that change the configuration. */
 import type { EditAnswer } from '../../answers/edit.ts';
-import type { ViewContext } from '../../cli/terminal.ts';
 import { editedText } from './parts.ts';
+import type { ViewContext } from '../terminal.ts';
 
 export function edited(data: EditAnswer, { style }: ViewContext): string {
   return editedText(data, style);

@@ -11,7 +11,7 @@ import type {
   UnseenImage,
   UnusedFiles,
 } from '../../answers/apply.ts';
-import { formatWaiting } from '../../operations/services/dependents.ts';
+import { formatWaiting } from './format-waiting.ts';
 
 const rsyncLimits =
   'rsync is limited to 200,000 files and 1 GB of constantly changing files, and pauses services while it copies the changing files';

@@ -2,9 +2,9 @@
 import type { HistoryRow, UndoAnswer, ValueChange } from '../../answers/history.ts';
 import { formatAction, fieldName, inFileSyntax, formatKeptField } from './format-change.ts';
 import { table, value, when } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { editedText, planLines, summaryLines } from './parts.ts';
 import { count } from '../../../crdt/listed.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 export function historyList(rows: readonly HistoryRow[], { style, params }: ViewContext): string {
   if (rows.length === 0) return 'no changes';

@@ -9,9 +9,9 @@ import type {
   RoleRow,
 } from '../../answers/host.ts';
 import { ago, pairs, size, state, listView } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { editedText, instanceTable } from './parts.ts';
 import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 export const hostTable = listView<HostRow>('', (row, style) => ({
   NAME: row.isSelf ? style.bold(row.name) : row.name,

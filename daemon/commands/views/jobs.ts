@@ -3,7 +3,7 @@ import type { JobHistory, JobRow, RunRow } from '../../answers/job.ts';
 import { formatSkipped } from '../../answers/skipped-runs.ts';
 import { pairs, when, listView, recordTable } from '../layout.ts';
 import { plainText } from '../plain-text.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 const noJobs =
   'no jobs; to make a service a job, set its `run` field: see `trellis help file services.run`';

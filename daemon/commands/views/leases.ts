@@ -10,8 +10,8 @@ import type {
 } from '../../answers/lease.ts';
 import type { EnvDetails, EnvRow } from '../../answers/env.ts';
 import { ago, pairs, state, table, when, listView } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { count } from '../../../crdt/listed.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 export function leaseTable(rows: readonly LeaseRow[], context: ViewContext): string {
   const notes = rows

@@ -6,8 +6,8 @@ import type {
   UsageHistory,
 } from '../../answers/load.ts';
 import { size, table } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { availabilityPeriods, availabilityText, usageRows, lastOf } from '../../answers/usage.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 const levels = '▁▂▃▄▅▆▇█';
 /** Shown in place of a bar for a period that has no samples. */

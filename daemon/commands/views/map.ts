@@ -1,8 +1,8 @@
 /** Formats the cluster map as text: a table of hosts by group, and a table of the services and storage on them. */
 import type { MapAnswer, MapBox, MapRelation, MapTone } from '../../answers/map.ts';
 import { table, when } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { count } from '../../../crdt/listed.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 export function mapText(map: MapAnswer, { style }: ViewContext): string {
   const { cluster, env, seenBy, at, hosts, services, moreLinks } = map;

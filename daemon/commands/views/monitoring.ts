@@ -4,7 +4,6 @@ import type { StatusAnswer, AlertRow } from '../../answers/overview.ts';
 import type { AuditRow, StrangerRow } from '../../answers/cluster.ts';
 import { serviceTotals, hasWarning } from '../../answers/health-classes.ts';
 import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { serviceTable } from './services.ts';
 import { count, firstOf, listed, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../answers/finding-kinds.ts';
@@ -16,6 +15,7 @@ import {
   formatReason,
 } from '../../answers/protection.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 const projectsShownMax = 20;
 const replicationShownMax = 2;

@@ -18,8 +18,8 @@ import type {
 } from '../../answers/cluster.ts';
 import { loginLinkLines } from './format-login-link.ts';
 import { table, when, listView, recordTable } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 const noOperators = 'no operators; create one with `trellis operator recover`';
 

@@ -14,9 +14,9 @@ import {
 } from './format-notes.ts';
 import { formatStep } from './format-steps.ts';
 import { ago, planTable, state, recordTable } from '../layout.ts';
-import type { Style } from '../../cli/terminal.ts';
 import { count, andMore, firstOf } from '../../../crdt/listed.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
+import type { Style } from '../terminal.ts';
 
 /**
  * Formats the result of a configuration change. Warnings listed in `printed` are skipped because they have already been

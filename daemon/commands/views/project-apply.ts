@@ -6,7 +6,7 @@ import type { ApplyAnswer } from '../../answers/desired.ts';
 import type { PlanAnswer } from '../../answers/edit.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
 import { planTable } from '../layout.ts';
-import type { Style } from '../../cli/terminal.ts';
+import type { Style } from '../terminal.ts';
 
 /** Leaves out the warnings that repeat the verdict, and the storage that every new project gets. */
 export function projectPlan(whole: PlanAnswer, outline: ProjectOutline | undefined): PlanAnswer {

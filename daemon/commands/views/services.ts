@@ -5,14 +5,14 @@ import type { ImageRow, VolumeRow } from '../../answers/image.ts';
 import type { InstanceRow, ServiceDetails, ServiceRow } from '../../answers/service.ts';
 import type { ProjectRow, ProjectDetails } from '../../answers/project.ts';
 import { ago, pairs, size, state, table, listView } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
 import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { ClusterError, ErrorCode } from '../../base/errors.ts';
 import type { MoveAnswer } from '../../answers/lease.ts';
-import type { Params } from '../../cli/client.ts';
+import type { Params } from '../client.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 const secretsNamedMax = 5;
 

@@ -1,8 +1,8 @@
 /** Formats a project's versions and rollbacks. */
 import type { ProjectRollback, ProjectVersion } from '../../answers/history.ts';
 import { diffLines, listView, when } from '../layout.ts';
-import type { Style, ViewContext } from '../../cli/terminal.ts';
 import { planLines, summaryLines } from './parts.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 export function versionList(rows: readonly ProjectVersion[], context: ViewContext): string {
   const table = listView<ProjectVersion>('no versions', (row) => ({

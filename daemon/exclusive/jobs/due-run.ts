@@ -7,9 +7,9 @@
 import { runOnce } from '../../../crdt/kinds/run.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { readSchedule } from '../../../crdt/schedule/schedule.ts';
-import type { ZoneOffset } from '../../plan/schedule/local-time.ts';
 import { nextTime } from '../../plan/schedule/schedule-times.ts';
 import { isManual, runNumber, tickOf, type RunRecord } from './runs.ts';
+import type { ZoneOffset } from '../../base/time-zones.ts';
 
 export const lateMsMax = 3_600_000;
 const secondMs = 1_000;

@@ -3,10 +3,8 @@ import { compareText } from '../../../crdt/codec.ts';
 import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { onHost, resolvedAlertIds } from './find-alerts.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
-import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../../operations/operation.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { isoOf } from '../../base/format-time.ts';
-import { selfHost } from '../../operations/find-host.ts';
 import { watchedServices, type ServiceProblem } from './service-problems.ts';
 import type { AlertRow } from '../../answers/overview.ts';
 import {
@@ -19,6 +17,7 @@ import {
 } from './alert.ts';
 import type { ObjectRef } from '../../base/problem.ts';
 import type { Job } from '../../exclusive/periodic-tasks.ts';
+import { selfHost } from '../../member/self.ts';
 
 /**
  * Returns one row per active alert, oldest first. An alert that recurs needs a new acknowledgement. Service alerts are

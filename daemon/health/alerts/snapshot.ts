@@ -12,7 +12,7 @@ import { isGone } from './alert.ts';
 import { checkedProblems } from '../checks.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { LeaseFact } from '../../exclusive/facts.ts';
-import { aliveHosts } from '../../operations/find-host.ts';
+import { aliveHosts } from '../../exclusive/members.ts';
 
 export interface AlertHost {
   readonly host: HostId;

@@ -31,7 +31,7 @@ import { failoverProblems } from '../protection/problems.ts';
 import { protectionOf } from '../protection/protection.ts';
 import { slowDeadlineMs } from './service-progress.ts';
 import { Timers } from '../../../plugins/timers.ts';
-import { aliveHosts } from '../../operations/find-host.ts';
+import { aliveHosts } from '../../exclusive/members.ts';
 
 const checkIntervalMs = 1_000;
 const restMsMax = 2_500;

@@ -13,9 +13,9 @@ import { votersOf, quorumAdvice } from '../state/quorum.ts';
 import { holderOf } from '../state/lease-view.ts';
 import { noteKind } from '../../answers/finding-kinds.ts';
 import { isoOf } from '../../base/format-time.ts';
-import { awaitsApproval } from '../../operations/planning/planning.ts';
 import { failoverProblems } from '../protection/problems.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { awaitsApproval } from '../plans/waiting-steps.ts';
 
 export function voterFindings(seen: Situation, causes: Causes): Draft[] {
   const { quorum, exclusive, env, unheldStorage } = seen;

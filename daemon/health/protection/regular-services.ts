@@ -2,9 +2,13 @@
 import { isHostSpecific } from '../../../crdt/compose/host-paths.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
-import { requiredHostPaths } from '../../operations/desired/host-path-warnings.ts';
 import { hostName } from '../state/lease-view.ts';
-import { describeVolume, replicationAdvice, volumeTying } from '../state/host-bound-services.ts';
+import {
+  describeVolume,
+  replicationAdvice,
+  volumeTying,
+  requiredHostPaths,
+} from '../state/host-bound-services.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
 import { mayFailOver } from '../../plan/failover/failover.ts';
 import { storageOf } from '../../plan/leases/leases.ts';

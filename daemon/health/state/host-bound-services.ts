@@ -105,3 +105,13 @@ export function assertNothingBound(
     services,
   });
 }
+
+/** Returns the distinct host paths that the services need, excluding those that each host creates for itself. */
+export function requiredHostPaths(services: readonly Service[]): readonly string[] {
+  const texts = services.flatMap(({ hostPaths = {}, pathScopes = {}, devices = [] }) => [
+    ...Object.values(hostPaths).filter((text) => pathScopes[text.split(':')[0] ?? ''] !== 'local'),
+    ...devices,
+  ]);
+  const paths = texts.map((text) => text.split(':')[0] ?? '');
+  return [...new Set(paths)].filter((path) => path.startsWith('/') && path !== '/');
+}

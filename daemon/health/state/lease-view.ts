@@ -20,10 +20,10 @@ import { rememberedNumbers, storageFactsOf } from '../../exclusive/storage-facts
 import type { GuardedServices } from './host-rows.ts';
 import { keptDataOf } from './host-bound-services.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { isHome } from '../../operations/environments/access.ts';
 import { leaseFactsByOwner } from '../../exclusive/reported-leases.ts';
 import type { LeaseFact } from '../../exclusive/facts.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { isHome } from '../../member/self.ts';
 
 export interface LeaseSubject {
   readonly name: LeaseName;

@@ -12,7 +12,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { voterCount } from '../../lease/chain/voters.ts';
-import { isHome } from '../../operations/environments/access.ts';
+import { isHome } from '../../member/self.ts';
 
 export function quorumOf(world: LeaseWorld): QuorumAnswer {
   const config = newestConfig(world);

@@ -22,7 +22,7 @@ import { liveInstances, isInstanceReady } from './live-instances.ts';
 import { whyItStays } from '../../../crdt/older-reasons.ts';
 import { instanceReason } from '../../../crdt/facts/instance-reason.ts';
 import { yieldNote } from './yielded-hosts.ts';
-import { aliveHosts } from '../../operations/find-host.ts';
+import { aliveHosts } from '../../exclusive/members.ts';
 
 /** After this long, `status` reminds the operator that the host is still drained. */
 const forgottenMs = 24 * 3_600_000;

@@ -2,9 +2,9 @@
 import type { HostView } from '../../../crdt/model.ts';
 import { leaseTopic } from '../../exclusive/facts.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { isHome } from '../../operations/environments/access.ts';
 import { isoOf } from '../../base/format-time.ts';
 import type { HostNote } from '../../answers/host.ts';
+import { isHome } from '../../member/self.ts';
 
 /** Returns null unless the host is online and has yielded. */
 export function yieldNote(node: NodeApi, host: HostView): HostNote | null {

@@ -1,5 +1,5 @@
 /** Types for audit log entries, and for the hash of a log's latest entry, which other hosts record to detect tampering. */
-import type { Caller } from '../../operations/operation.ts';
+import type { Caller } from '../../trust/caller.ts';
 
 export interface AuditEntry {
   readonly group: string;

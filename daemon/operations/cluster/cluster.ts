@@ -7,7 +7,7 @@ import { ClusterError, invalid } from '../../base/errors.ts';
 import { dnsLabelOf } from '../../trust/identity.ts';
 import { roleChoices } from '../hosts/role-conflicts.ts';
 import { handle } from '../handle.ts';
-import { refuseRemoved, removedError, nodeOf } from '../operation.ts';
+import { nodeOf } from '../operation.ts';
 import { apiPortDefault, metaParam, withPort } from './host-params.ts';
 import { inviteOperations, type InviteDeps } from './invite.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
@@ -24,6 +24,7 @@ import { until } from '../until.ts';
 import { hostCommands, reconnectMsMax } from '../../commands/core/hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { refuseRemoved, removedError } from '../../member/self.ts';
 
 export function clusterOperations(
   deps: InviteDeps & { readonly tools?: HostTools },

@@ -2,9 +2,10 @@
 import type { Displays } from '../../trust/displays.ts';
 import { handle } from '../handle.ts';
 import { isoOf } from '../../base/format-time.ts';
-import { refuseRemoved, sessionOf, type Operation } from '../operation.ts';
+import { sessionOf, type Operation } from '../operation.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
 import { operatorCommands } from '../../commands/core/operators.ts';
+import { refuseRemoved } from '../../member/self.ts';
 
 export interface DisplayDeps {
   readonly lifecycle: Lifecycle;

@@ -12,6 +12,7 @@ import type { PluginKey } from '../../../plugins/api.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
 import { sessionOf, type OperationContext } from '../operation.ts';
 import type { SoleCopy } from '../data/copy-survey.ts';
+import type { RestoreOutcome, InitOutcome, JoinOutcome } from '../../answers/cluster.ts';
 
 export interface Lifecycle {
   /** The cluster that this daemon belongs to. Null before `init` or `join`, and after `leave`. */
@@ -102,30 +103,6 @@ export interface Restore extends RestoredOperators {
   ): Promise<RestoreOutcome>;
 }
 
-export interface RestoreOutcome {
-  readonly createdAt: string;
-  /** What the backup contained, such as `{ service: 3, secret: 2 }`. */
-  readonly counts: Readonly<Record<string, number>>;
-  readonly operators: readonly string[];
-  readonly roles: readonly string[];
-  /** The other hosts of the backup, which must be invited again. */
-  readonly hosts: readonly string[];
-  /** The storage that waits for its data. */
-  readonly storage: readonly string[];
-  readonly notes: readonly string[];
-}
-
-export interface InitOutcome extends Omit<JoinOutcome, 'roles' | 'isHeld' | 'peer'> {
-  readonly operator: string;
-  /** The passphrase, if it was generated. It is shown once and never stored. */
-  readonly passphrase?: string;
-  /** The recovery key, which Trellis does not store. Omitted if it was written to `recoveryFile`. */
-  readonly recovery?: string;
-  readonly recoveryFile?: string;
-  /** Set if the cluster was created from a backup. */
-  readonly restored?: RestoreOutcome;
-}
-
 export interface JoinRequest extends Pick<InitRequest, 'hostName'> {
   /** The 'address:port' of the HTTPS APIs to try, in order. */
   readonly peers: readonly string[];
@@ -134,24 +111,6 @@ export interface JoinRequest extends Pick<InitRequest, 'hostName'> {
   /** The host's roles. If empty, the roles of the invitation are used. */
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;
-}
-
-export interface JoinOutcome {
-  readonly clusterId: string;
-  readonly name: string;
-  readonly env: string;
-  readonly hostId: string;
-  readonly hostName: string;
-  readonly roles: readonly string[];
-  /** Set if the host gets no roles, secrets or vote until an operator accepts it. */
-  readonly isHeld?: true;
-  /** The peer that admitted this host. */
-  readonly peer: string;
-  /**
-   * Containers left from an earlier membership of this host, which were stopped and removed. Their data is kept.
-   * Omitted if there were none.
-   */
-  readonly ended?: readonly string[];
 }
 
 export interface LeaveRequest {

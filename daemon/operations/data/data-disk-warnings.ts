@@ -3,7 +3,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
 import { inspectPathOn } from './inspect-path.ts';
-import { aliveHosts } from '../find-host.ts';
+import { aliveHosts } from '../../exclusive/members.ts';
 
 /** Asks the online hosts of each storage's role, because only they can resolve links and bind mounts. */
 export async function dataDiskWarnings(

@@ -8,8 +8,8 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { rememberedNumbers, storageFactOf } from '../../exclusive/storage-facts.ts';
-import type { NodeApi } from '../../node-api.ts';
-import { envDoc, type OperationContext } from '../operation.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
+import type { OperationContext } from '../operation.ts';
 
 export interface StorageReport {
   readonly host: HostView;

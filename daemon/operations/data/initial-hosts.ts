@@ -11,7 +11,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
 import { refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { findHost, aliveHosts } from '../find-host.ts';
+import { findHost } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { hostNames } from '../../member/host-names.ts';
@@ -19,6 +19,7 @@ import type { SettledStorage } from '../../answers/apply.ts';
 import { inspectPathOn, withFiles } from './inspect-path.ts';
 import { findResumedStorage, type ResumedStorage } from './resumed-storage.ts';
 import { storageLease } from '../../exclusive/storage-facts.ts';
+import { aliveHosts } from '../../exclusive/members.ts';
 
 export type InitialHosts = ReadonlyMap<string, HostId>;
 

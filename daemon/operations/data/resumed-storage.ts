@@ -6,8 +6,8 @@ import type { Service, Storage } from '../../../crdt/objects.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { isVoterMajority } from '../../exclusive/reported-leases.ts';
 import { askedFactsLevel } from '../../member/current-facts.ts';
-import type { NodeApi } from '../../node-api.ts';
-import { envDoc, type OperationContext } from '../operation.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
+import type { OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { warningMark } from '../../answers/wire.ts';
 import {

@@ -4,9 +4,9 @@ import type { DataLoss } from '../../../crdt/records.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { ClusterError } from '../../base/errors.ts';
 import type { AuditEntry } from '../../member/audit/audit-line.ts';
-import type { Caller } from '../operation.ts';
 import { surveyOf, type CopySources, type SoleCopy } from './copy-survey.ts';
 import type { NodeApi } from '../../node-api.ts';
+import type { Caller } from '../../trust/caller.ts';
 
 /** The limits of a loss record, which every host stores permanently. */
 const recordedCopiesMax = 10;

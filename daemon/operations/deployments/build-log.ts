@@ -1,6 +1,6 @@
 /** The client's side of a build's log. It sends lines in batches. The CLI loads this file, so keep its imports light. */
-import type { TypedClient } from '../../cli/client.ts';
 import type { CallParams } from '../../commands/call.ts';
+import type { TypedClient } from '../../commands/client.ts';
 
 type Report = Omit<CallParams<'project/log-build'>, 'project' | 'lines'>;
 

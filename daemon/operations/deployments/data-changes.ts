@@ -14,15 +14,15 @@ import { shellQuote } from '../../../crdt/text.ts';
 import { formatBytes } from '../../base/sizes.ts';
 import { systemCrypto } from '../../base/crypto.ts';
 import { reasonOf } from '../../base/errors.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { callOf } from '../../commands/call.ts';
 import { earlierCopies, storageReports } from '../data/earlier-copies.ts';
 import { withFiles } from '../data/inspect-path.ts';
 import { newestReport, reportsOn } from '../../health/state/replicas.ts';
 import type { UnusedFiles } from '../../answers/apply.ts';
-import { aliveHosts, runOn } from '../find-host.ts';
+import { runOn } from '../find-host.ts';
 import { declaredVolumes } from '../images/image-config.ts';
-import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import type { DataSize } from '../../answers/deployment.ts';
 import { isProject } from './deployments.ts';
@@ -35,6 +35,7 @@ import {
   type Side,
 } from './mounted-data.ts';
 import { viewWithRemoved } from './removed-projects.ts';
+import { aliveHosts } from '../../exclusive/members.ts';
 
 export interface DataChange extends UnusedFiles {
   readonly text: string;

@@ -4,7 +4,6 @@ import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { serviceStatuses } from '../../health/services/service-rows.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { isoOf } from '../../base/format-time.ts';
-import { isPlanStale } from '../planning/planning.ts';
 import { watchMsDefault } from '../services/waiting.ts';
 import { buildOf } from './builds.ts';
 import {
@@ -23,6 +22,7 @@ import {
   rollbackCommand,
   snapshotOf,
 } from './deployments.ts';
+import { isPlanStale } from '../../health/plans/waiting-steps.ts';
 
 type State = DeploymentRow['state'];
 

@@ -5,8 +5,8 @@ import { ownSecretPrefix } from '../../../crdt/files/secrets.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { isOnline, type EnvView } from '../../../crdt/model.ts';
 import { storageFactsOf } from '../../exclusive/storage-facts.ts';
-import type { NodeApi } from '../../node-api.ts';
-import { envDoc, type OperationContext } from '../operation.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
+import type { OperationContext } from '../operation.ts';
 import { hasWritableData } from '../../plan/rollout/migrations.ts';
 import { restoreAdvice } from '../../answers/deployment.ts';
 

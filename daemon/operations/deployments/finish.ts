@@ -9,13 +9,14 @@ import { callOf } from '../../commands/call.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { allPartsOf } from '../history/past-edits.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import { commit, isPlanStale, proposePresent } from '../planning/planning.ts';
+import { commit, proposePresent } from '../planning/planning.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { waitAtMost } from '../until.ts';
 import type { OutputEnd, OutputText } from '../../answers/wire.ts';
 import { noInput } from '../wire-lines.ts';
 import { withResult, type Deployer } from './deployer.ts';
 import { openDeployment } from './deployments.ts';
+import { isPlanStale } from '../../health/plans/waiting-steps.ts';
 
 const outputLinesMax = 500;
 const outputMsMax = 10_000;

@@ -10,9 +10,10 @@ import type { NodeApi } from '../../node-api.ts';
 import { usersIn } from '../desired/file-edits.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { inputsAfter, viewAfter } from '../planning/plan-after.ts';
-import { freshWarnings, propose, warningsNow } from '../planning/planning.ts';
+import { freshWarnings, warningsNow } from '../planning/planning.ts';
 import { newDeploymentId, type Build } from './builds.ts';
 import { automaticSnapshots, deploymentsOf, isAutomation, isProject } from './deployments.ts';
+import { propose } from '../../health/plans/proposal.ts';
 
 const [linesMax, lineCharsMax, servicesMax] = [10, 600, 200];
 

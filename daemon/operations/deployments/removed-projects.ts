@@ -2,10 +2,9 @@
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { newestRemoved } from '../data/earlier-copies.ts';
 import { allPartsOf } from '../history/past-edits.ts';
-import { envDoc } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 
 /** Returns the current configuration, with the removed predecessors of these storages and their services. */

@@ -8,10 +8,10 @@ import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
 import { firstLevel, knownLevel } from '../../../crdt/levels.ts';
 import { defaultConfig } from '../../base/config.ts';
 import { ClusterError } from '../../base/errors.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { checkPutsLevel } from '../../replication/level-checks.ts';
 import { checkEditSize } from '../../replication/write-errors.ts';
-import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { refuseConflictsWithAbsent, refuseSharedFiles, type Applied } from './apply-notes.ts';
 import {
   refuseManyPorts,

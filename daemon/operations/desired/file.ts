@@ -15,10 +15,11 @@ import { desiredCommands } from '../../commands/core/desired.ts';
 import { open } from 'node:fs/promises';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { saltIn, type ProjectSalt } from '../../compose/salt.ts';
+import { saltIn } from '../../compose/salt.ts';
 import { archiveBytesMax, extraEntryBytes, permissionsIn } from '../../compose/tar.ts';
 import { storeUpload, usableBlobs } from './uploads.ts';
 import type { NodeApi } from '../../node-api.ts';
+import type { ProjectSalt } from '../../answers/project.ts';
 
 export const fileOperations: readonly Operation[] = [
   handle(desiredCommands['file put'], async (context, given) => {

@@ -3,23 +3,13 @@
  * the others. The hosts are queried before anything is changed.
  */
 import { isHostSpecific } from '../../../crdt/compose/host-paths.ts';
-import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { eligibleCandidates } from '../../plan/leases/candidates.ts';
 import { emptyDynamics, leaseSubjects } from '../../plan/leases/leases.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { lackingParts, partsMax } from '../hosts/host-parts.ts';
 import { envMembers } from '../../exclusive/members.ts';
-
-/** Returns the distinct host paths that the services need, excluding those that each host creates for itself. */
-export function requiredHostPaths(services: readonly Service[]): readonly string[] {
-  const texts = services.flatMap(({ hostPaths = {}, pathScopes = {}, devices = [] }) => [
-    ...Object.values(hostPaths).filter((text) => pathScopes[text.split(':')[0] ?? ''] !== 'local'),
-    ...devices,
-  ]);
-  const paths = texts.map((text) => text.split(':')[0] ?? '');
-  return [...new Set(paths)].filter((path) => path.startsWith('/') && path !== '/');
-}
+import { requiredHostPaths } from '../../health/state/host-bound-services.ts';
 
 /**
  * Returns warnings about host paths that the services in `names` need but that some hosts lack. In a dry run,

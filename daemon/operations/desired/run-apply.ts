@@ -4,12 +4,12 @@
  */
 import { editMessage } from '../../../crdt/file/edit-message.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import type { ApplyAnswer } from '../../answers/desired.ts';
 import type { PlanAnswer } from '../../answers/edit.ts';
 import { permissionWarnings } from '../edit-document.ts';
 import { yieldToEventLoop } from '../yielding.ts';
-import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
+import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { waitMsDefault } from '../../commands/flags.ts';
 import { countdown, waitForSpread } from '../until.ts';
 import {
@@ -31,12 +31,10 @@ import { portWarnings } from '../services/port-warnings.ts';
 import {
   commit,
   freshWarnings,
-  propose,
   proposeAfter,
   proposePresent,
   refuseOtherPlan,
   warningsNow,
-  withPrivileges,
 } from '../planning/planning.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
@@ -66,6 +64,7 @@ import type { Change } from '../services/service-change.ts';
 import { refuse } from '../../base/errors.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { Hash } from '../../../crdt/ids.ts';
+import { propose, withPrivileges } from '../../health/plans/proposal.ts';
 
 interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
   readonly noPlan?: boolean;

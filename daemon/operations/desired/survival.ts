@@ -21,9 +21,9 @@ import { spaceShortages } from '../data/replication-notes.ts';
 import { lackingParts, partsMax } from '../hosts/host-parts.ts';
 import { worldOf } from '../../health/state/lease-view.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import type { Proposal } from '../planning/planning.ts';
 import type { ApplyNotes } from '../../answers/apply.ts';
-import { requiredHostPaths } from './host-path-warnings.ts';
+import { requiredHostPaths } from '../../health/state/host-bound-services.ts';
+import type { Proposal } from '../../health/plans/proposal.ts';
 
 /** Returns why a host cannot do something, as a phrase that follows its name, or null if it can. */
 type HostCheck = (host: PlanHost) => string | null;

@@ -8,7 +8,6 @@ import { ClusterError } from '../../base/errors.ts';
 import type { GuardReply, GuardTimer } from '../../lease/guard-api.ts';
 import { startGuardAdvice } from '../../member/problems/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { selfHost } from '../find-host.ts';
 import { bad, good, warn, type CheckResult, type NamedCheck } from '../../health/check-result.ts';
 import { hostFactOf } from '../../health/state/host-rows.ts';
 import { worldOf, type LeaseWorld } from '../../health/state/lease-view.ts';
@@ -17,6 +16,7 @@ import { quorumOf } from '../../health/state/quorum.ts';
 import type { HostTools } from '../tools.ts';
 import { twoHostChoices } from '../environments/voters.ts';
 import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
+import { selfHost } from '../../member/self.ts';
 
 const fixGuardFirst = 'start the failover process first';
 

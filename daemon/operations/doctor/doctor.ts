@@ -21,8 +21,8 @@ import {
   type CheckResult,
   type NamedCheck,
 } from '../../health/check-result.ts';
-import { findHost, runOn, selfHost } from '../find-host.ts';
-import { nodeOf, removedError } from '../operation.ts';
+import { findHost, runOn } from '../find-host.ts';
+import { nodeOf } from '../operation.ts';
 import { hostFactOf } from '../../health/state/host-rows.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { serviceProblems } from '../../health/alerts/service-problems.ts';
@@ -49,6 +49,7 @@ import { protectionCheck } from '../../health/protection/problems.ts';
 import { protectionOf } from '../../health/protection/protection.ts';
 import { worldOf } from '../../health/state/lease-view.ts';
 import { callOf } from '../../commands/call.ts';
+import { removedError, selfHost } from '../../member/self.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
 const checkTimeoutMs = 5_000;

@@ -11,18 +11,6 @@ export function assertExists(node: NodeApi, env: string): void {
   );
 }
 
-export function isHome(node: NodeApi): boolean {
-  return node.env === node.homeEnv;
-}
-
-/** Throws if the node is that of another environment. Call it before acting on this host. */
-export function assertHome(node: NodeApi): void {
-  if (isHome(node)) return;
-  const { env, homeEnv: home } = node;
-  const reason = 'the command acts on the local host, unless it has an option to name another';
-  throw new ClusterError('WRONG_ENVIRONMENT', { home, action: `do this for ${env}`, reason, env });
-}
-
 export function canActIn(node: NodeApi, env: string): boolean {
   return env === node.homeEnv || isBefore(node.chain(), env, node.homeEnv);
 }

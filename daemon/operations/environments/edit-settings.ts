@@ -5,13 +5,7 @@
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import {
-  commit,
-  editAndPlan,
-  isPlanStale,
-  proposePresent,
-  type EditOptions,
-} from '../planning/planning.ts';
+import { commit, editAndPlan, proposePresent, type EditOptions } from '../planning/planning.ts';
 import { ClusterError, invalid } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import {
@@ -21,6 +15,7 @@ import {
   zonesOf,
 } from '../../../crdt/window-text.ts';
 import { isTimeZone } from '../../base/time-zones.ts';
+import { isPlanStale } from '../../health/plans/waiting-steps.ts';
 
 export async function editSettings(
   context: OperationContext,

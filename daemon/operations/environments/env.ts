@@ -15,7 +15,7 @@ import type { EnvDetails, EnvRow, ForceVotersAnswer } from '../../answers/env.ts
 import { unparkWarnings } from '../hosts/parked-leases.ts';
 import { command, leaseWorld } from '../leases/lease-commands.ts';
 import { holderOf, hostName, type LeaseWorld } from '../../health/state/lease-view.ts';
-import { editAndPlan, isPlanStale } from '../planning/planning.ts';
+import { editAndPlan } from '../planning/planning.ts';
 import { quorumOf, votersOf, forceCommand, lostMajority } from '../../health/state/quorum.ts';
 import { chooseVoters, twoHostChoices, namesIn, distinct } from './voters.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
@@ -26,9 +26,11 @@ import { envMembers } from '../../exclusive/members.ts';
 import { approvalSetting } from '../planning/approval-setting.ts';
 import type { EnvSetting } from '../operation-hooks.ts';
 import { editSettings, parseWindowSetting } from './edit-settings.ts';
-import { assertExists, isHome, mayView } from './access.ts';
+import { assertExists, mayView } from './access.ts';
 import { callOf } from '../../commands/call.ts';
 import { settingPut } from '../edit-document.ts';
+import { isHome } from '../../member/self.ts';
+import { isPlanStale } from '../../health/plans/waiting-steps.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
 const failoverSetting: EnvSetting = {

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { NodeApi } from '../../node-api.ts';
 import type { HostTools } from '../tools.ts';
-import { assertHome } from './access.ts';
+import { assertHome } from '../../member/self.ts';
 
 /** The node of the running operation, which the bus sets. */
 export const nodeOfCall = new AsyncLocalStorage<NodeApi | null>();

@@ -1,7 +1,6 @@
 /** Finds out who set the current values of fields. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../operation.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { createYielder } from '../yielding.ts';
 import { rowOf } from './past-edits.ts';
 

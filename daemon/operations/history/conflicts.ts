@@ -7,7 +7,6 @@ import type { ConflictEntry, NodeApi } from '../../node-api.ts';
 import type { ConflictRow } from '../../answers/history.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
 import { openChoices, otherEnd, type OpenChoice } from '../../health/state/conflict-ranges.ts';
-import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { handle } from '../handle.ts';
@@ -18,6 +17,7 @@ import { assertLatest } from '../environments/access.ts';
 import { clusterDoc } from '../../../crdt/environments.ts';
 import { invalid } from '../../base/errors.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
+import { conflictRows } from '../../health/state/conflict-rows.ts';
 
 export const conflictsOperations: readonly Operation[] = [
   handle(desiredCommands['conflicts ls'], (context, given) => {
@@ -29,24 +29,6 @@ export const conflictsOperations: readonly Operation[] = [
     run: pick,
   }),
 ];
-
-export function conflictRows(node: NodeApi): ConflictRow[] {
-  return openChoices(node.conflicts()).map(({ entry }) => ({
-    id: entry.id,
-    doc: entry.doc,
-    subject: entry.subject,
-    pointer: entry.pointer,
-    values: entry.values.map((one, i) => ({
-      n: i + 1,
-      value: one.value,
-      operator: one.operator,
-      session: one.session,
-      hash: one.hash,
-      at: isoOf(one.atWallMs),
-      inForce: i === 0,
-    })),
-  }));
-}
 
 export function withValuesHidden(row: ConflictRow): ConflictRow {
   const values = row.values.map((one) => ({ ...one, value: hideInLeaf(row.pointer, one.value) }));

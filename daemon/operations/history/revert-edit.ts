@@ -8,9 +8,14 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
 import { levelPointer } from '../../../crdt/levels.ts';
 import { equalLeaves, pointerOf, segmentsOf } from '../../../crdt/document/leaves.ts';
-import type { ChangeBy, NodeApi, PastChange, PastEdit } from '../../node-api.ts';
+import {
+  envDoc,
+  type ChangeBy,
+  type NodeApi,
+  type PastChange,
+  type PastEdit,
+} from '../../node-api.ts';
 import { boundWorkOn } from '../../health/state/host-bound-services.ts';
-import { envDoc } from '../operation.ts';
 import { isInternal, isPick, removedSince } from './history-changes.ts';
 import { isProgress } from '../../../crdt/deployment-records.ts';
 import { revertible } from './revertible.ts';

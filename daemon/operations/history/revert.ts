@@ -2,10 +2,10 @@
 import { hex, type HostId, type SessionId } from '../../../crdt/ids.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import { hostNames } from '../../member/host-names.ts';
-import type { ChangeBy, NodeApi } from '../../node-api.ts';
+import { envDoc, type ChangeBy, type NodeApi } from '../../node-api.ts';
 import type { RosterSession } from '../../trust/roster-access.ts';
 import type { ChangeRow } from '../../answers/history.ts';
-import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
+import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import { editAndPlan } from '../planning/planning.ts';

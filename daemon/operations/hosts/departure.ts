@@ -10,7 +10,7 @@ import { ClusterError, refuse } from '../../base/errors.ts';
 import { neededBlobs, replicaHostsOf } from '../../member/blob-replicas.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
-import { runOn, selfHost } from '../find-host.ts';
+import { runOn } from '../find-host.ts';
 import { handle } from '../handle.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
@@ -19,6 +19,7 @@ import { formatRemaining } from '../../health/state/remaining-instances.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { callOf } from '../../commands/call.ts';
+import { selfHost } from '../../member/self.ts';
 
 /** Whether the host runs nothing, and has examined its volumes since their containers were removed. */
 export function isVacant(node: NodeApi, host: HostView): boolean {

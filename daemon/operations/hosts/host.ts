@@ -8,7 +8,7 @@ import { withoutSecret } from '../audit/audited-params.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
 import type { HostDetails, HostRow } from '../../answers/host.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { findHost, runOn, selfHost } from '../find-host.ts';
+import { findHost, runOn } from '../find-host.ts';
 import { yieldNote } from '../../health/state/yielded-hosts.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { hostFactOf, hostRow, hostRows, instanceRows } from '../../health/state/host-rows.ts';
@@ -29,7 +29,8 @@ import { copySources } from '../data/copy-survey.ts';
 import { callOf } from '../../commands/call.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { settingPut } from '../edit-document.ts';
-import { usageError } from '../../cli/args.ts';
+import { selfHost } from '../../member/self.ts';
+import { usageError } from '../../commands/lookup.ts';
 
 const metaValueCharsMax = 256;
 

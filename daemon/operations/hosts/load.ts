@@ -5,7 +5,7 @@ import { stepMs } from '../../health/load/samples.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
-import { findHost, runOn, selfHost, nearestHost } from '../find-host.ts';
+import { findHost, runOn, nearestHost } from '../find-host.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import type {
@@ -19,11 +19,11 @@ import { findService } from '../services/named-service.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../commands/core/hosts.ts';
 import { serviceCommands } from '../../commands/core/services.ts';
-import { isHome } from '../environments/access.ts';
 import { metricsKey } from '../../health/load/metrics-service.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { callOf, type TypedCall } from '../../commands/call.ts';
 import { instancesOf } from '../../health/state/host-rows.ts';
+import { isHome, selfHost } from '../../member/self.ts';
 
 export function loadOperations(tools: HostTools): readonly Operation[] {
   return [

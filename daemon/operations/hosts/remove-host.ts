@@ -16,7 +16,6 @@ import {
   unconfirmedWrites,
 } from '../data/sole-copies.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
-import { isHome } from '../environments/access.ts';
 import {
   votersOf,
   forceCommand,
@@ -41,6 +40,7 @@ import {
 } from './parked-leases.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { refuse } from '../../base/errors.ts';
+import { isHome } from '../../member/self.ts';
 
 type Given = ParamsOf<(typeof hostCommands)['host remove']>;
 

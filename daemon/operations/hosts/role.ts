@@ -1,18 +1,17 @@
 /** The operations behind the `trellis role` commands. */
 import { isHeld } from '../../../crdt/held-hosts.ts';
 import { z } from 'zod';
-import { compareText } from '../../../crdt/codec.ts';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { minHostsMax } from '../../../crdt/kinds/role.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { boundWorkOn } from '../../health/state/host-bound-services.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
 import type { RoleRow } from '../../answers/host.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { envDoc, memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
-import { findHost, selfHost } from '../find-host.ts';
+import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
+import { findHost } from '../find-host.ts';
 import { objectIds } from '../object-ids.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
@@ -24,8 +23,9 @@ import { firstOf } from '../../../crdt/listed.ts';
 import { stoppedPuts, stoppedRoles } from '../../health/state/stopped-roles.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { notFound } from '../../base/only-match.ts';
-import { envMembers } from '../../exclusive/members.ts';
 import { definedFields } from '../../base/defined.ts';
+import { selfHost } from '../../member/self.ts';
+import { roleRows } from '../../health/state/role-rows.ts';
 
 const createParams = { minHosts: z.int().min(0).max(minHostsMax).optional() };
 
@@ -51,33 +51,6 @@ export const roleOperations: readonly Operation[] = [
   handle(hostCommands['role create'], { params: createParams, run: create }),
   handle(hostCommands['role delete'], remove),
 ];
-
-/** Returns all roles, including those that hosts or services refer to but that were never created. */
-export function roleRows(node: NodeApi): RoleRow[] {
-  const view = node.envView();
-  const hosts = envMembers(node);
-  const names = new Set(view.roles.keys());
-  for (const host of hosts)
-    [...host.roles, ...stoppedRoles(host)].forEach((role) => names.add(role));
-  for (const service of view.services.values()) names.add(service.role);
-  for (const storage of view.storage.values()) names.add(storage.role);
-  return [...names].toSorted(compareText).map((name) => {
-    const role = view.roles.get(name);
-    const carriers = hosts.filter((host) => host.roles.includes(name));
-    return {
-      name,
-      minHosts: role?.minHosts ?? 0,
-      dedicated: role?.isDedicated ?? false,
-      hosts: carriers.map((host) => host.name).toSorted(compareText),
-      live: carriers.filter((host) => host.liveness === 'alive').length,
-      services: [...view.services.values()]
-        .filter((service) => service.role === name)
-        .map((service) => service.name)
-        .toSorted(compareText),
-      exists: role !== undefined,
-    };
-  });
-}
 
 function findRole(node: NodeApi, name: string): RoleRow {
   const row = roleRows(node).find((one) => one.name === name);

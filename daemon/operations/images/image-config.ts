@@ -14,11 +14,12 @@ import { decodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { asClusterError, reasonOf } from '../../base/errors.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import type { ImagesFound } from '../../answers/apply.ts';
-import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { hasImagePorts, type Claimant } from '../../../crdt/addresses/host-claims.ts';
 import { settingPut } from '../edit-document.ts';
 import type { EnvView } from '../../../crdt/model.ts';
+import { envDoc } from '../../node-api.ts';
 
 /** The hash of an image that has not been pushed yet. */
 const notKnown = '0'.repeat(64);

@@ -5,11 +5,11 @@
 import { pointerOf, type Edit, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { invalid, refuse } from '../../base/errors.ts';
-import type { EditReceipt, NodeApi } from '../../node-api.ts';
+import { envDoc, type EditReceipt, type NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import { handle } from '../handle.ts';
 import { editDocument } from '../edit-document.ts';
-import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
+import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { containerCommands } from '../../commands/core/containers.ts';

@@ -13,7 +13,7 @@ import {
   replicasOf,
   type HostReplica,
 } from '../../health/state/storage-copies.ts';
-import { findHost, runOn, selfHost } from '../find-host.ts';
+import { findHost, runOn } from '../find-host.ts';
 import { handle } from '../handle.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { storageOfLease } from '../../health/state/host-bound-services.ts';
@@ -39,6 +39,7 @@ import {
   type LeaseWorld,
 } from '../../health/state/lease-view.ts';
 import { lostPrimaryOfLease } from './promote-replica.ts';
+import { selfHost } from '../../member/self.ts';
 
 type Given = LeaseParams<'lease force-active'>;
 type Acquired = GuardReply & { readonly isOk: true };

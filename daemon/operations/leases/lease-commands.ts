@@ -7,7 +7,7 @@ import { hostNames, withHostNames } from '../../member/host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import { runOn, selfHost } from '../find-host.ts';
+import { runOn } from '../find-host.ts';
 import {
   holderOf,
   hostName,
@@ -25,6 +25,7 @@ import { leaseLimits } from '../../lease/model.ts';
 import type { leaseCommands } from '../../commands/core/leases.ts';
 import type { ParamsOf } from '../handle.ts';
 import { onlyMatch } from '../../base/only-match.ts';
+import { selfHost } from '../../member/self.ts';
 
 /** How long to wait for the guard process. A restarted guard or daemon reconnects within this time. */
 const guardMsMax = 5_000;

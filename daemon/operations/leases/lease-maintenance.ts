@@ -3,7 +3,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import { votersOf } from '../../health/state/quorum.ts';
-import { findHost, runOn, selfHost } from '../find-host.ts';
+import { findHost, runOn } from '../find-host.ts';
 import { isoOf } from '../../base/format-time.ts';
 import type { ParkAnswer, YieldAnswer } from '../../answers/lease.ts';
 import { isParkedByOperator, yieldWork } from '../../exclusive/leave.ts';
@@ -32,6 +32,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { leaseCommands as commands } from '../../commands/core/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { callOf } from '../../commands/call.ts';
+import { selfHost } from '../../member/self.ts';
 
 const parkParams = { name: leaseParams.name.optional() };
 

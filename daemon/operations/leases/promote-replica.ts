@@ -4,7 +4,7 @@
  * from it.
  */
 import { ClusterError, refuse } from '../../base/errors.ts';
-import { findHost, runOn, selfHost } from '../find-host.ts';
+import { findHost, runOn } from '../find-host.ts';
 import type { CandidateRow, MoveAnswer } from '../../answers/lease.ts';
 import { command, leaseWorld, withSteps } from './lease-commands.ts';
 import { candidateRows, moveAnswer } from '../../health/state/lease-rows.ts';
@@ -22,6 +22,7 @@ import {
   type LostPrimary,
 } from '../../health/state/storage-copies.ts';
 import { callOf } from '../../commands/call.ts';
+import { selfHost } from '../../member/self.ts';
 
 export interface Rescue {
   readonly lost: LostPrimary;

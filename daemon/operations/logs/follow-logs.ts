@@ -10,8 +10,8 @@ import { asClusterError, ClusterError } from '../../base/errors.ts';
 import { knownRuns, runInProgress } from '../../exclusive/jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import { selfHost } from '../find-host.ts';
 import { instancesOf } from '../../health/state/host-rows.ts';
+import { selfHost } from '../../member/self.ts';
 
 /** The polling interval. The status that a host publishes lags slightly behind its container engine. */
 const pollMs = 250;

@@ -8,8 +8,8 @@ import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { asClusterError, ClusterError, reasonOf, invalid, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { findHost, runOn, selfHost } from '../find-host.ts';
-import { nodeOf, refuseRemoved } from '../operation.ts';
+import { findHost, runOn } from '../find-host.ts';
+import { nodeOf } from '../operation.ts';
 import { instancesOf } from '../../health/state/host-rows.ts';
 import { hostNames } from '../../member/host-names.ts';
 import { knownRuns } from '../../exclusive/jobs/runs.ts';
@@ -49,6 +49,7 @@ import { noInput } from '../wire-lines.ts';
 import { notFound } from '../../base/only-match.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { definedFields } from '../../base/defined.ts';
+import { refuseRemoved, selfHost } from '../../member/self.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;

@@ -4,7 +4,7 @@ import { asClusterError, ClusterError, type ErrorCode } from '../../base/errors.
 import { LoginThrottle } from '../../trust/limits.ts';
 import { generatePassphrase } from '../../trust/operators.ts';
 import { handle } from '../handle.ts';
-import { refuseRemoved, sessionOf, type Caller, type Operation } from '../operation.ts';
+import { sessionOf, type Operation } from '../operation.ts';
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import { loginsOperations, type TokenIssuer } from './logins.ts';
 import { shownOnce, passphraseParam } from './operators.ts';
@@ -19,6 +19,8 @@ import { CodeVerifier } from '../../trust/second-factor.ts';
 import { loginWithCode, remindOfTotp, totpOperations } from './totp.ts';
 import { permissionRows } from './permission-list.ts';
 import { hex } from '../../../crdt/ids.ts';
+import type { Caller } from '../../trust/caller.ts';
+import { refuseRemoved } from '../../member/self.ts';
 
 export interface OperatorDeps {
   readonly lifecycle: Lifecycle;

@@ -30,11 +30,11 @@ import { count } from '../../../crdt/listed.ts';
 import { ttlParam } from '../cluster/host-params.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { reportBypass, approverWarnings } from '../planning/approval.ts';
-import { isHome } from '../environments/access.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { warningMark } from '../../answers/wire.ts';
 import { notFound } from '../../base/only-match.ts';
 import { permissionList, permissionRows } from './permission-list.ts';
+import { isHome } from '../../member/self.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
 export const passphraseParam = z.string().min(1).max(1_024);

@@ -1,31 +1,18 @@
 /** `trellis events [-f]`: lists and follows the events of all hosts, oldest first. */
-import { hostNames } from '../../member/host-names.ts';
-import type { NodeApi } from '../../node-api.ts';
 import type { EventRow } from '../../answers/overview.ts';
-import { isoOf } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext, type StreamIo } from '../operation.ts';
 import { ioOf } from '../logs/logs.ts';
 import { timeParam, parseTime } from '../time-param.ts';
 import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { invalid } from '../../base/errors.ts';
+import { eventRows } from '../../health/state/event-rows.ts';
 
 const timeParams = { from: timeParam.optional(), until: timeParam.optional() };
 
 export const eventsOperations: readonly Operation[] = [
   handle(commands.events, { params: timeParams, run: listEvents }),
 ];
-
-export function eventRows(node: NodeApi): EventRow[] {
-  const names = hostNames(node);
-  return node
-    .events()
-    .toSorted((a, b) => a.atWallMs - b.atWallMs || a.seq - b.seq)
-    .map(({ atWallMs, host, seq, kind, severity, text, details }) => {
-      const row = { at: isoOf(atWallMs), host: names.get(host) ?? host, seq, kind, severity, text };
-      return details === undefined ? row : { ...row, details };
-    });
-}
 
 async function listEvents(
   context: OperationContext,

@@ -21,7 +21,6 @@ import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { InstanceRow, ServiceRow, WorkState } from '../../answers/service.ts';
 import { isoOf } from '../../base/format-time.ts';
-import { selfHost } from '../find-host.ts';
 import { hostRows, instanceRows } from '../../health/state/host-rows.ts';
 import { candidateRows } from '../../health/state/lease-rows.ts';
 import {
@@ -34,6 +33,7 @@ import {
 import { displayedServiceRows } from '../../health/services/service-states.ts';
 import { collectFromHooks } from '../../health/checks.ts';
 import { notFound } from '../../base/only-match.ts';
+import { selfHost } from '../../member/self.ts';
 
 /** The maximum number of hosts, services and storage volumes that are drawn individually. */
 const boxesMax = 4_000;

@@ -10,16 +10,15 @@ import type { MomentAnswer, MomentRow } from '../../answers/overview.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
-import { selfHost } from '../find-host.ts';
-import { eventRows } from './events.ts';
 import { instancesOf } from '../../health/state/host-rows.ts';
 import { timeParam, parseTime } from '../time-param.ts';
 import { rowOf } from '../history/past-edits.ts';
 import { monitoringCommands as commands } from '../../commands/core/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { isHome } from '../environments/access.ts';
 import { callOf } from '../../commands/call.ts';
 import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
+import { isHome, selfHost } from '../../member/self.ts';
+import { eventRows } from '../../health/state/event-rows.ts';
 
 const spanMsMax = 400 * 86_400_000;
 const spanMsDefault = 60_000;

@@ -15,7 +15,7 @@ import {
 import { overcommittedHosts } from '../../plan/explain/overcommitted.ts';
 import { nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { yieldToEventLoop } from '../yielding.ts';
-import { propose, makePlan, commit, refuseOtherPlan, type Proposal } from './planning.ts';
+import { commit, refuseOtherPlan } from './planning.ts';
 import { handle } from '../handle.ts';
 import { adviceCommands } from '../../commands/core/advice.ts';
 import type { AdviceAnswer, PlanAnswer } from '../../answers/edit.ts';
@@ -28,6 +28,7 @@ import { summaryOf } from '../../plan/explain/plan-summary.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { reportStep } from '../progress.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import { propose, makePlan, type Proposal } from '../../health/plans/proposal.ts';
 
 /** The maximum number of hosts or constraints to evaluate for one kind of recommendation. */
 const triedMax = 4;

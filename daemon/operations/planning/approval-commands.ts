@@ -2,7 +2,7 @@
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { approvalCommands as commands } from '../../commands/core/approval.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { waitForPlan } from '../desired/apply.ts';
 import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import { tryDocument } from '../edit-document.ts';
@@ -11,16 +11,11 @@ import { formatUndoChange } from '../../commands/views/format-change.ts';
 import { isInternal, valueChange } from '../history/history-changes.ts';
 import { revertible } from '../history/revertible.ts';
 import { subjectsOf } from '../history/subjects.ts';
-import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
-import {
-  approverOf,
-  needsApproval,
-  pendingOf,
-  requestApproval,
-  writeMark,
-  type Pending,
-} from './approval.ts';
-import { commitApproved, propose } from './planning.ts';
+import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
+import { approverOf, pendingOf, requestApproval, writeMark, type Pending } from './approval.ts';
+import { commitApproved } from './planning.ts';
+import { propose } from '../../health/plans/proposal.ts';
+import { needsApproval } from '../../health/plans/waiting-steps.ts';
 
 export const approvalOperations: readonly Operation[] = [
   handle(commands['plan approve'], approve),

@@ -6,8 +6,9 @@ import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../operation.ts';
 import type { EnvSetting } from '../operation-hooks.ts';
 import { isApprovalOn } from './approval.ts';
-import { editAndPlan, isPlanStale } from './planning.ts';
+import { editAndPlan } from './planning.ts';
 import { invalid, refuse } from '../../base/errors.ts';
+import { isPlanStale } from '../../health/plans/waiting-steps.ts';
 
 export const approvalSetting: EnvSetting = {
   set: (context, options, words) => {

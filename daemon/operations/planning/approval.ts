@@ -9,19 +9,26 @@ import {
   approvalPointer,
   type ApprovalRequest,
 } from '../../../crdt/approval.ts';
-import { approvalHash, decidedOf, isSameDecision } from '../../../crdt/decided.ts';
+import { approvalHash } from '../../../crdt/decided.ts';
 import { equalLeaves, segmentsOf, type Edit } from '../../../crdt/document/leaves.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../base/crypto.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { bypassKind } from '../../member/problems/access-problems.ts';
-import type { Approvals, ChangeBy, EditReceipt, NodeApi, PastChange } from '../../node-api.ts';
+import {
+  envDoc,
+  type Approvals,
+  type ChangeBy,
+  type EditReceipt,
+  type NodeApi,
+  type PastChange,
+} from '../../node-api.ts';
 import type { PendingApproval } from '../../answers/edit.ts';
 import { editDocument } from '../edit-document.ts';
 import { isoOf } from '../../base/format-time.ts';
 import { isVisibleChange, valueChange } from '../history/history-changes.ts';
 import type { Field, Subjects } from '../history/subjects.ts';
-import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
+import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 
 /** Longer than other IDs, so that the author of a change cannot find a second change with the same ID. */
 const idChars = 32;
@@ -42,13 +49,6 @@ export function approvedInputs(node: NodeApi): PlanInputs | undefined {
 
 export function isApprovalOn(node: NodeApi): boolean {
   return approvedInputs(node) !== undefined;
-}
-
-/** Whether hosts would follow a plan with these inputs only after two operators have signed it. */
-export function needsApproval(node: NodeApi, inputs: PlanInputs): boolean {
-  const active = node.committedPlan()?.inputs;
-  if ((active?.approval ?? inputs.approval) === undefined) return false;
-  return active === undefined || !isSameDecision(decidedOf(inputs), decidedOf(active));
 }
 
 /** Whether a field is a lease's freeze flag, the only field of an object that is not part of plans. */

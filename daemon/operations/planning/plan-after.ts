@@ -4,8 +4,7 @@ import { type LeafPut, type LeafReader, withPuts } from '../../../crdt/document/
 import type { EnvView } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { changedView } from '../../../crdt/view.ts';
-import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../operation.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { objectKinds, objectsOf } from '../../../crdt/kinds/kinds.ts';
 import type { LeafOwner, LeafSource } from '../../../crdt/document/leaf-source.ts';
 

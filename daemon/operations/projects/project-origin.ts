@@ -13,10 +13,9 @@ import {
   volumeNamesPointer,
 } from '../../../crdt/file/project-origin.ts';
 import { hostNames } from '../../member/host-names.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import type { ProjectGround } from '../../answers/project.ts';
 import type { FormerProject } from '../../answers/apply.ts';
-import { envDoc } from '../operation.ts';
 import { overlay } from '../planning/plan-after.ts';
 
 export interface ProjectOrigin {

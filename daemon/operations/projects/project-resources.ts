@@ -11,8 +11,7 @@ import {
   volumeNamesPointer,
 } from '../../../crdt/file/project-origin.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../operation.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import type { ProjectResources } from '../../answers/project.ts';
 
 export function projectResources(node: NodeApi): readonly ProjectResources[] {

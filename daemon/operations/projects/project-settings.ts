@@ -13,8 +13,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { refuse } from '../../base/errors.ts';
-import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../operation.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import type { ProjectGround } from '../../answers/project.ts';
 
 export function storesSettings(view: EnvView): boolean {

@@ -33,10 +33,10 @@ import { originRow, projectsFrom } from './project-origin.ts';
 import { importsOf } from './project-imports.ts';
 import { projectResources } from './project-resources.ts';
 import { variablesRow } from './project-settings.ts';
-import { roleRows } from '../hosts/role.ts';
 import { serviceCommands } from '../../commands/core/services.ts';
-import { isHome } from '../environments/access.ts';
 import { waitAtMost } from '../until.ts';
+import { isHome } from '../../member/self.ts';
+import { roleRows } from '../../health/state/role-rows.ts';
 
 /** How long to wait for a newly started guard process to report its capabilities. */
 const guardWaitMs = 5_000;

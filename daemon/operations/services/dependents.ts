@@ -2,8 +2,6 @@
 import type { Service } from '../../../crdt/objects.ts';
 import type { WaitingService } from '../../answers/apply.ts';
 
-const namedMax = 5;
-
 /** Returns all services that depend on the `stuck` services, direct dependents first. */
 export function dependentsOf(
   services: Iterable<Service>,
@@ -25,14 +23,4 @@ export function dependentsOf(
     waiting.push(...found);
   }
   return waiting;
-}
-
-/** Formats messages such as 'shop-job is waiting for shop-cache'. */
-export function formatWaiting(waiting: readonly WaitingService[]): readonly string[] {
-  const named = waiting.slice(0, namedMax);
-  const more = waiting.length - named.length;
-  return [
-    ...named.map(({ service, waitsFor }) => `${service} is waiting for ${waitsFor}`),
-    ...(more > 0 ? [`${more} more services are waiting`] : []),
-  ];
 }

@@ -5,11 +5,11 @@ import { writtenFiles } from '../../../crdt/compose/written-files.ts';
 import type { LeafMap, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Range, Service } from '../../../crdt/objects.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { withFiles } from '../data/inspect-path.ts';
-import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { isExclusive } from '../../health/services/service-rows.ts';
-import { aliveHosts } from '../find-host.ts';
+import { aliveHosts } from '../../exclusive/members.ts';
 
 interface Count {
   readonly range: Range;

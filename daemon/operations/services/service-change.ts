@@ -6,11 +6,12 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { areEquivalent } from '../../../crdt/kinds/object.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
-import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { portWarnings } from './port-warnings.ts';
 import { waitForServices, watchMsDefault } from './waiting.ts';
 import { changeIsMade } from '../../answers/wire.ts';
+import { envDoc } from '../../node-api.ts';
 
 export interface Change extends Pick<EditOptions, 'env' | 'seenPlan' | 'wait'> {
   readonly noPlan: boolean;

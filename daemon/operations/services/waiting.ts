@@ -10,7 +10,7 @@ import { nodeOf, type OperationContext } from '../operation.ts';
 import { roundedSeconds } from '../../base/format-time.ts';
 import type { ProgressCode } from '../../answers/wire.ts';
 import { countdown, until } from '../until.ts';
-import { dependentsOf, formatWaiting } from './dependents.ts';
+import { dependentsOf } from './dependents.ts';
 import { hostFactOf, instanceRows, instancesOf } from '../../health/state/host-rows.ts';
 import { withoutPastRuns } from '../../health/state/job-status.ts';
 import { lastLines } from '../logs/last-lines.ts';
@@ -26,6 +26,7 @@ import { isStillCreating } from '../../../crdt/older-reasons.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { waitMsDefault } from '../../commands/flags.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import { formatWaiting } from '../../commands/views/format-waiting.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;

@@ -13,9 +13,10 @@ import {
   type WindowSpan,
 } from '../../../crdt/window-text.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { localMsOf, type ZoneOffset } from './local-time.ts';
+import { localMsOf } from './local-time.ts';
 import { timestampOf, weekdayOf } from './schedule-times.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import type { ZoneOffset } from '../../base/time-zones.ts';
 
 /** This host's wall clock time and time zone data. */
 export interface WallTime {

@@ -5,7 +5,13 @@
  *     const hosts = await api.call('host/ls', {});
  *     for await (const event of api.follow('events/ls', { follow: true })) show(event);
  */
-import type { ErrorCode, ErrorLine, Fault, Operations, ProgressLine } from './api-types.ts';
+import type {
+  ErrorCode,
+  ErrorLine,
+  Fault,
+  Operations,
+  ProgressLine,
+} from '../../answers/api-types.ts';
 
 /** The maximum length of one line in a stream. The daemon uses the same limit. */
 const lineCharsMax = 8 << 20;

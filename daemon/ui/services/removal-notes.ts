@@ -2,7 +2,7 @@
 import { firstOf } from '../../../crdt/listed.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { VolumeRow } from '../../answers/image.ts';
-import type { StorageRow } from '../client/api-types.ts';
+import type { StorageRow } from '../../answers/api-types.ts';
 import { projectOf } from './list-order.ts';
 
 const volumesNamedMax = 5;

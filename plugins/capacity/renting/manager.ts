@@ -13,13 +13,13 @@ import type { ProviderClient } from '../providers/provider.ts';
 import { secretSource } from '../../api.ts';
 import { clientFor } from '../providers/client.ts';
 import { pointerOf } from '../../../crdt/document/leaves.ts';
-import { envDoc } from '../../../daemon/operations/operation.ts';
 import { isRented, providerKey } from '../../../crdt/rented-hosts.ts';
 import { makePlan } from '../../../daemon/sdk/edits.ts';
 import { needsOf, type Needs } from './needs.ts';
 import { jobLeaseOf } from '../../../daemon/sdk/leases.ts';
 import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import type { HostView } from '../../../crdt/model.ts';
+import { envDoc } from '../../../daemon/node-api.ts';
 
 /** Far more than `env force-voters` adds to every epoch, which must not use up the hours to come. */
 const epochsPerHour = 2 ** 26;

@@ -2,9 +2,9 @@
 import { segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
 import type { NodeApi, PastEdit } from '../../../daemon/sdk/cluster.ts';
-import { envDoc } from '../../../daemon/operations/operation.ts';
 import type { Fields } from '../model/fields.ts';
 import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
+import { envDoc } from '../../../daemon/node-api.ts';
 
 /** How many of the newest edits are searched for authors and for earlier values. */
 const searchedMax = 500;

@@ -2,7 +2,7 @@
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';
 import { withImagePorts } from '../../../daemon/sdk/services.ts';
-import { envDoc, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
+import { nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { difference, isLocal, snapshotOf, where } from '../model/fields.ts';
@@ -12,6 +12,7 @@ import { ownerOf } from '../model/paths.ts';
 import { entryPut } from '../model/records.ts';
 import { MergedFile } from './merged-file.ts';
 import { newOffer, publish } from './publish.ts';
+import { envDoc } from '../../../daemon/node-api.ts';
 
 /** Missing values do not stop the copy, because the new environment has no hosts yet. Returns notes for the operator. */
 export async function seedEnvironment(

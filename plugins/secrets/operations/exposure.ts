@@ -6,13 +6,14 @@ import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { findHost } from '../../../daemon/sdk/operations.ts';
-import { envDoc, nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import { secretsFor } from '../vault/needs.ts';
 import { hostStatuses } from '../vault/status.ts';
 import { vaultHosts } from '../service.ts';
 import { automationSecret } from '../../tokens/service.ts';
 import { repositoryPasswords } from './repository-passwords.ts';
+import { envDoc } from '../../../daemon/node-api.ts';
 
 export interface ExposedSecret extends Secret {
   /** Whether it is the password of a present or removed backup repository, which must not simply be replaced. */

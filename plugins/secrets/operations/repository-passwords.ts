@@ -6,7 +6,7 @@ import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { envDoc, nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/sdk/edits.ts';
 import {
   addRepositoryKey,
@@ -16,6 +16,7 @@ import {
 } from '../../backups/service.ts';
 import { withheldReason } from '../../reboots/service.ts';
 import { vaultHosts } from '../service.ts';
+import { envDoc } from '../../../daemon/node-api.ts';
 
 export interface PasswordOptions {
   /** Adds the new password to the repositories that it does not open. */

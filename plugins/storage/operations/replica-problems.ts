@@ -12,8 +12,7 @@ import {
   reportsOn,
   type HostReport,
 } from '../../../daemon/sdk/storage.ts';
-import { objectRefs, type Symptom } from '../../../daemon/base/problem.ts';
-import type { BackgroundWork } from '../../../daemon/operations/operation-hooks.ts';
+import { objectRefs, type Symptom, type BackgroundWork } from '../../../daemon/base/problem.ts';
 import { replicaLagMsMax } from '../../storage-api.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { isOnline } from '../../../crdt/model.ts';

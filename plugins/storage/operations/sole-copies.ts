@@ -18,12 +18,12 @@ import {
   type SoleCopy,
 } from '../../../daemon/sdk/storage.ts';
 import { isVoterMajority } from '../../../daemon/sdk/leases.ts';
-import { envDoc } from '../../../daemon/operations/operation.ts';
 import { hasHeardFromOthers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { primaryIncludes, replicaOf } from '../includes-version.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
+import { envDoc } from '../../../daemon/node-api.ts';
 
 interface Evidence {
   readonly survey: CopySurvey;

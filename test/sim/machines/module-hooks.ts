@@ -105,7 +105,7 @@ export function replaceModules(): void {
 /** Loads the modules that commands and plugins import on demand, because reading them later would take real time. */
 export async function preloadModules(): Promise<void> {
   const patterns = [
-    'daemon/{cli,compose,operations}/**/*.ts',
+    'daemon/{cli,commands,compose,operations}/**/*.ts',
     'plugins/*/{commands,cli/*}.ts',
     'plugins/{backups,block,capacity,secrets,upgrade}/{daemon,!(ui)/*,operations}.ts',
   ];

@@ -2,7 +2,6 @@
 import { join } from 'node:path';
 import { makeClient } from '../../../daemon/cli/client.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
-import { makeStyle, type Terminal } from '../../../daemon/cli/terminal.ts';
 import { Daemon } from '../../../daemon/process/daemon.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
 import { Clocks } from '../../../daemon/guard/clocks.ts';
@@ -19,6 +18,7 @@ import { current, SimProcess } from './kernel.ts';
 import { cgroupRoot, type Machine } from './machine.ts';
 import { runningBuild } from './modules/running-build.ts';
 import { currentBuildFile } from './releases.ts';
+import { makeStyle, type Terminal } from '../../../daemon/commands/terminal.ts';
 
 const stopMsMax = 30_000;
 

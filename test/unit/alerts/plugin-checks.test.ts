@@ -4,7 +4,7 @@ import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
 import type { DoctorAnswer } from '../../../daemon/answers/doctor.ts';
 import { doctorOperations } from '../../../daemon/operations/doctor/doctor.ts';
 import { statusOf } from '../../../daemon/health/status.ts';
-import type { Check, OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
+import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import { alertOperations, findingsOf } from '../../../daemon/operations/overview/alert.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { operationHookOwners, operationHooks } from '../../../plugins/generated/hooks.ts';
@@ -14,6 +14,7 @@ import { ManualClock } from '../reconcile/manual-clock.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
+import type { Check } from '../../../daemon/health/check.ts';
 
 const text = 'h2 has not come back after its reboot';
 const todo = 'check its console';

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { providerKey } from '../../../crdt/rented-hosts.ts';
-import { makePlan } from '../../../daemon/operations/planning/planning.ts';
 import { needsOf } from '../../../plugins/capacity/renting/needs.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
 import { contextKey } from '../../../plugins/capacity/operations.ts';
 import { capacityTopic, emptyFact } from '../../../plugins/capacity/fact.ts';
 import { grantsFor } from '../../../plugins/capacity/renting/rentals.ts';
+import { makePlan } from '../../../daemon/health/plans/proposal.ts';
 
 let world: PageWorld;
 const apply = (text: string, actor = {}) =>

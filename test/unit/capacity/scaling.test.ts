@@ -1,9 +1,9 @@
 /** Autoscaling on real nodes in virtual time. The tests publish the samples. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { makePlan } from '../../../daemon/operations/planning/planning.ts';
 import { capacityTopic, emptyFact, sampleMs } from '../../../plugins/capacity/fact.ts';
 import { Scaler } from '../../../plugins/capacity/scaling/scaler.ts';
 import { PageWorld } from '../../page/world.ts';
+import { makePlan } from '../../../daemon/health/plans/proposal.ts';
 
 let world: PageWorld;
 let scaler: Scaler;

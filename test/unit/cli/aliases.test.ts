@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { findCommand, parseArgs } from '../../../daemon/cli/args.ts';
+import { parseArgs } from '../../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../../daemon/cli/complete.ts';
 import { commandHelp, allCommands } from '../../../daemon/cli/help.ts';
 import { commands } from '../../../daemon/commands/table.ts';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { globalFlags } from '../../../daemon/commands/spec.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
+import { findCommand } from '../../../daemon/commands/lookup.ts';
 
 const plain = makeStyle(false);
 const parse = (line: string) => parseArgs(commands, line.split(' '));

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { findCommand, parseArgs, parseDurationMs } from '../../../daemon/cli/args.ts';
+import { parseArgs, parseDurationMs } from '../../../daemon/cli/args.ts';
 import { dockerCommands, dockerEquivalent } from '../../../daemon/cli/docker-equivalents.ts';
 import { suggest } from '../../../daemon/base/suggest.ts';
 import { socketPath } from '../../../daemon/cli/socket.ts';
@@ -7,6 +7,7 @@ import { rejectForeignCommand } from '../../../daemon/cli/args.ts';
 import { commands } from '../../../daemon/commands/table.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { editDistance } from '../../../crdt/text.ts';
+import { findCommand } from '../../../daemon/commands/lookup.ts';
 
 const parse = (line: string) => parseArgs(commands, line.split(' '));
 

@@ -5,10 +5,10 @@ import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { objectsIn } from '../../../crdt/compose/export/objects.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
-import type { Params } from '../../../daemon/cli/client.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
+import type { Params } from '../../../daemon/commands/client.ts';
 
 let dir: string;
 let level: number;

@@ -16,10 +16,10 @@ import { runCli } from '../../../daemon/cli/run.ts';
 import { commands } from '../../../daemon/commands/table.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { ProjectGround } from '../../../daemon/answers/project.ts';
-import type { Params } from '../../../daemon/cli/client.ts';
 import { fakeClient } from './fake-client.ts';
 import type { Answer } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
+import type { Params } from '../../../daemon/commands/client.ts';
 
 let dir: string;
 

@@ -1,7 +1,7 @@
 /** A fake daemon client that responds from a table and records its requests. */
-import type { CallHooks, Client, Params } from '../../../daemon/cli/client.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { ServerLine } from '../../../daemon/answers/wire.ts';
+import type { CallHooks, Client, Params } from '../../../daemon/commands/client.ts';
 
 export interface Asked {
   readonly call: string;

@@ -4,10 +4,10 @@ import { completionAtCursor } from '../../../daemon/cli/complete.ts';
 import { allCommands, commandHelp, groupHelp, overview, usage } from '../../../daemon/cli/help.ts';
 import { parseArgs } from '../../../daemon/cli/args.ts';
 import { commands } from '../../../daemon/commands/table.ts';
-import { isColored, makeStyle } from '../../../daemon/cli/terminal.ts';
 import { editSecret } from '../../../daemon/cli/prompts.ts';
 import { completionScript } from '../../../daemon/cli/handlers/completion.ts';
 import { globalFlags } from '../../../daemon/commands/spec.ts';
+import { makeStyle, isColored } from '../../../daemon/commands/terminal.ts';
 
 const plain = makeStyle(false);
 

@@ -1,9 +1,9 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
 import { table } from '../../../daemon/commands/layout.ts';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { instanceTable, shortPorts } from '../../../daemon/commands/views/parts.ts';
 import type { InstanceRow } from '../../../daemon/answers/service.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
 
 const on = (columns: number) => ({ ...makeStyle(true), columns });
 const linesOf = (text: string) => stripVTControlCharacters(text).trimEnd().split('\n');

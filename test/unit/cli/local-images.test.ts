@@ -11,7 +11,7 @@ import { commands } from '../../../daemon/commands/table.ts';
 import { buildImages } from '../../../daemon/cli/compose/build-images.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
-import type { TypedClient } from '../../../daemon/cli/client.ts';
+import type { TypedClient } from '../../../daemon/commands/client.ts';
 
 let dir: string;
 beforeEach(() => {

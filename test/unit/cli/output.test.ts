@@ -2,10 +2,10 @@
 import { describe, expect, test } from 'vitest';
 import { ProgressLine } from '../../../daemon/cli/progress-line.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
-import type { Terminal } from '../../../daemon/cli/terminal.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
 import { fakeClient, type Answer } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
+import type { Terminal } from '../../../daemon/commands/terminal.ts';
 
 async function outputOf(
   line: string,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { instanceList, serviceShow } from '../../../daemon/commands/views/services.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
 
 test("service show prints a failing health check's full output, and ps only its beginning", () => {
   const cause = 'the health check of site-0 on h1 is failing: exit code 1: grep: no';

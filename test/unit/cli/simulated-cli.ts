@@ -1,5 +1,4 @@
 /** Runs CLI commands against a simulated cluster in virtual time, using the real parser, operations and views. */
-import type { Client, Params } from '../../../daemon/cli/client.ts';
 import { Interrupted } from '../../../daemon/cli/interrupted.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import type { CallControl } from '../../../daemon/operations/bus.ts';
@@ -7,6 +6,7 @@ import { yieldToEventLoop } from '../../../daemon/operations/yielding.ts';
 import type { ServerLine } from '../../../daemon/answers/wire.ts';
 import type { PageWorld } from '../../page/world.ts';
 import { fakeTerminal } from './terminal.ts';
+import type { Client, Params } from '../../../daemon/commands/client.ts';
 
 export interface Outcome {
   readonly exit: number;

@@ -1,6 +1,5 @@
 /** A fake terminal that records its output, for CLI tests. */
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import type { Terminal } from '../../../daemon/cli/terminal.ts';
+import { makeStyle, type Terminal } from '../../../daemon/commands/terminal.ts';
 
 export interface FakeTerminal extends Terminal {
   readonly stdout: () => string;

@@ -2,11 +2,11 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
 import { joinedCluster } from '../../../daemon/commands/views/cluster.ts';
-import type { JoinOutcome } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { spareHosts } from '../../../daemon/plan/explain/advice.ts';
 import { PageWorld } from '../../page/world.ts';
 import { sampleKey } from '../accounts/sample-key.ts';
 import { runLine } from '../cli/simulated-cli.ts';
+import type { JoinOutcome } from '../../../daemon/answers/cluster.ts';
 
 const advice = '`trellis host ack h2`';
 let world: PageWorld;

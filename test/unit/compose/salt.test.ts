@@ -7,12 +7,12 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
 import { projectDirectory } from '../../../daemon/cli/compose/project-directory.ts';
-import type { ProjectSalt } from '../../../daemon/compose/salt.ts';
 import { tarOf } from '../../../daemon/compose/tar.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { fileOperations } from '../../../daemon/operations/desired/file.ts';
 import { ExtraFiles } from '../../../daemon/compose/extra-files.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import type { ProjectSalt } from '../../../daemon/answers/project.ts';
 
 const password = new TextEncoder().encode('hunter2');
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');

@@ -104,7 +104,7 @@ describe('files', () => {
   test('are at most 600 lines', () => {
     const long = sources.filter((file) => (texts.get(file) ?? '').split('\n').length > 601);
     // Generated.
-    const made = ['daemon/ui/client/api-types.ts'];
+    const made = ['daemon/answers/api-types.ts'];
     expect(long.filter((file) => !file.startsWith('test/') && !made.includes(file))).toEqual([]);
   });
 

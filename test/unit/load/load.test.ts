@@ -3,7 +3,6 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import {
   ContainerUsages,
@@ -19,6 +18,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { ManualClock, settled } from '../reconcile/manual-clock.ts';
 import { hostLoad, serviceLoad } from '../../../daemon/commands/views/load.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
 
 const id = 'ab'.repeat(32);
 const gib = 2 ** 30;

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { Style } from '../../../daemon/cli/terminal.ts';
 import { formatLine } from '../../../plugins/logs/cli/logs.ts';
 import { parseJournalEntry } from '../../../plugins/logs/collect/journal.ts';
 import { formatSyslog, Frames, parseSyslog } from '../../../plugins/logs/syslog/format.ts';
+import type { Style } from '../../../daemon/commands/terminal.ts';
 
 test.each([
   ['<34>Oct  1 22:14:15 switch su[12]: it failed\r\n', 'su', 'error', 'it failed'],

@@ -8,10 +8,10 @@ import { bootBeforeUpdate, latestSystemUpdate } from '../../../plugins/metal/ser
 import { metalWorld } from '../../page/metal-world.ts';
 import type { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
-import { selfHost } from '../../../daemon/operations/find-host.ts';
 import { interfacesOf } from '../../../plugins/metal/netboot/machines.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import { readFact } from '../../../crdt/facts/topic.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
 
 let world: PageWorld;
 const apply = (text: string, operator = 'anna') =>

@@ -6,10 +6,10 @@ import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { seal } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import type { EditAnswer, PlanAnswer } from '../../../daemon/answers/edit.ts';
-import { makePlan } from '../../../daemon/operations/planning/planning.ts';
 import { approve, ben, request, siteFile, turnOn, twoOperatorWorld } from '../../page/approving.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
+import { makePlan } from '../../../daemon/health/plans/proposal.ts';
 
 let world: PageWorld;
 afterEach(() => world.stop());

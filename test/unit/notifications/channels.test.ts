@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
-import type { ViewContext } from '../../../daemon/cli/terminal.ts';
 import type { ChannelAdded, ChannelRow } from '../../../plugins/notifications/answers.ts';
 import { addedText } from '../../../plugins/notifications/commands.ts';
 import { secretsFor } from '../../../plugins/secrets/vault/needs.ts';
 import { PageWorld } from '../../page/world.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
 
 let world: PageWorld;
 const phone = { name: 'phone', type: 'ntfy', noTest: true };

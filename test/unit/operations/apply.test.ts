@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import type { PlanAnswer } from '../../../daemon/answers/edit.ts';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { applyReport, planReport } from '../../../daemon/commands/views/desired.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
@@ -23,6 +22,7 @@ import { eventually } from '../../await.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
 
 const file = (image = 'demo/site:1', more = '') => `
 apiVersion: trellis/v1

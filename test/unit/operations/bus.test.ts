@@ -11,7 +11,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { z } from 'zod';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
@@ -20,13 +19,16 @@ import { AuditLog } from '../../../daemon/member/audit/audit-log.ts';
 import type { AuditHead, AuditEntry } from '../../../daemon/member/audit/audit-line.ts';
 import { auditedParams } from '../../../daemon/operations/audit/audited-params.ts';
 import { Bus, type BusOptions } from '../../../daemon/operations/bus.ts';
-import type { Access, Caller, Operation } from '../../../daemon/operations/operation.ts';
+import type { Operation } from '../../../daemon/operations/operation.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { eventually } from '../../await.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { FakeNode } from './fake-node.ts';
 import { monitoringCommands } from '../../../daemon/commands/core/monitoring.ts';
 import type { TypedCall } from '../../../daemon/commands/call.ts';
+import type { Caller } from '../../../daemon/trust/caller.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
+import type { Access } from '../../../daemon/commands/access.ts';
 
 const session: EditSession = {
   id: '0'.repeat(32) as never,

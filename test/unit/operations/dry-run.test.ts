@@ -6,10 +6,10 @@ import type { OperationsDeps } from '../../../daemon/operations/all-operations.t
 import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import type { ProjectRow } from '../../../daemon/answers/project.ts';
-import { propose } from '../../../daemon/operations/planning/planning.ts';
 import { stepLines } from '../../../daemon/commands/views/format-steps.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
+import { propose } from '../../../daemon/health/plans/proposal.ts';
 
 const operations = allOperations({
   clock: { monotonicMs: () => 0 },

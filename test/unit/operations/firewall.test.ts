@@ -7,8 +7,8 @@ import { firewallOperations } from '../../../plugins/firewall/operations/firewal
 import { shownFirewall } from '../../../plugins/firewall/operations/policy-setting.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { firewallReport } from '../../../plugins/firewall/commands.ts';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
 
 const tools = { plugin: () => ({ neverClosed: () => [2222] }) } as unknown as HostTools;
 const operations = [...envOperations, ...firewallOperations(tools)];

@@ -15,8 +15,8 @@ import { serviceProblems } from '../../../daemon/health/alerts/service-problems.
 import { statusOf } from '../../../daemon/health/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { planLines } from '../../../daemon/commands/views/parts.ts';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { FakeNode, runOperation, type RunOptions } from './fake-node.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
 
 const removed: string[] = [];
 const tools = {

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { loggedOut } from '../../../daemon/commands/views/cluster.ts';
 import { loginTable } from '../../../daemon/commands/views/operators.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';
@@ -15,7 +14,7 @@ import type { EditSession } from '../../../daemon/node-api.ts';
 import type { LoginsAnswer } from '../../../daemon/answers/operator.ts';
 import type { ClusterAccess, Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { loginsOperations } from '../../../daemon/operations/operators/logins.ts';
-import type { Caller, OperationContext } from '../../../daemon/operations/operation.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { randomHostId } from '../../../daemon/trust/identity.ts';
 import { Logins } from '../../../daemon/trust/login.ts';
 import { createOperatorCode } from '../../../daemon/trust/operator-codes.ts';
@@ -23,6 +22,8 @@ import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
 import { assertDescribed } from '../api/openapi-assertions.ts';
 import { newCluster, passphrase, rosterOf } from '../trust/cluster.ts';
 import type { Call } from '../../../daemon/commands/call.ts';
+import type { Caller } from '../../../daemon/trust/caller.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
 
 const annas = 'copper-lantern-7-willow-tide';
 

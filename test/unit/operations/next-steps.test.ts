@@ -1,6 +1,5 @@
 /** Tests the explanations that users get while a service starts, fails to pull its image, or is rolled back. */
 import { expect, test } from 'vitest';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { serviceProgress } from '../../../daemon/commands/views/services.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { evaluateInstance } from '../../../daemon/health/services/conditions.ts';
@@ -10,6 +9,7 @@ import { FakeNode, runOperation } from './fake-node.ts';
 import type { Credential } from '../../../plugins/secrets-api.ts';
 import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 import { failureReason } from '../../../plugins/docker/engine/errors.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
 
 function todoAfter(pullError: string, secret: Credential | null = null): string | null {
   const image = 'r.test/app:1';

@@ -8,10 +8,10 @@ import type { Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts'
 import { operatorOperations } from '../../../daemon/operations/operators/operator.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
-import { statusOperations } from '../../../daemon/health/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
+import { statusOperations } from '../../../daemon/operations/overview/status.ts';
 
 let node: FakeNode;
 const lifecycle = {

@@ -2,7 +2,6 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { levelPut } from '../../../crdt/levels.ts';
 import storageCommands from '../../../plugins/storage/commands.ts';
 import type { Run } from '../../../daemon/commands/spec.ts';
-import { makeStyle, type View } from '../../../daemon/cli/terminal.ts';
 import { noteLines } from '../../../daemon/commands/views/parts.ts';
 import {
   convertSummary,
@@ -30,6 +29,7 @@ import { ManualClock } from '../reconcile/manual-clock.ts';
 import { quarantineProblems } from '../../../plugins/storage/operations/quarantined-data.ts';
 import { snapshotsCheck } from '../../../daemon/operations/doctor/doctor-host.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
+import { makeStyle, type View } from '../../../daemon/commands/terminal.ts';
 
 const text = `apiVersion: trellis/v1
 roles: { db: {} }

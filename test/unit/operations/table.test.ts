@@ -1,9 +1,9 @@
 import { expect, test, expectTypeOf } from 'vitest';
-import { camelCase } from '../../../daemon/cli/args.ts';
 import { commands } from '../../../daemon/commands/table.ts';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
-import type { Operations } from '../../../daemon/ui/client/api-types.ts';
+import type { Operations } from '../../../daemon/answers/api-types.ts';
 import type { CallName } from '../../../daemon/commands/call.ts';
+import { camelCase } from '../../../daemon/commands/lookup.ts';
 
 const operations = allOperations({ clock: { monotonicMs: () => 0 } } as unknown as OperationsDeps);
 const names = operations.map(({ group, command }) => `${group}/${command}`);

@@ -2,10 +2,10 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { EditAnswer, PlanAnswer } from '../../../daemon/answers/edit.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
-import { isPlanStale, stepsWaiting } from '../../../daemon/operations/planning/planning.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { runOperation, session } from '../operations/fake-node.ts';
 import { FakeCluster } from '../live/fake-cluster.ts';
+import { isPlanStale, stepsWaiting } from '../../../daemon/health/plans/waiting-steps.ts';
 
 let world: FakeCluster;
 beforeEach(async () => {

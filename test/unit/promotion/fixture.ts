@@ -1,8 +1,8 @@
 import { onTestFinished } from 'vitest';
-import type { CallHooks } from '../../../daemon/cli/client.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { Chained, shop } from '../../page/chained.ts';
 import { fakeTerminal } from '../cli/terminal.ts';
+import type { CallHooks } from '../../../daemon/commands/client.ts';
 
 /** Returns a chain in which every environment runs the service `shop`, which came as the change v1. */
 export async function deployed(envs = ['prod', 'staging']): Promise<Chained> {

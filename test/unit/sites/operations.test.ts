@@ -10,7 +10,6 @@ import { removeOperations } from '../../../daemon/operations/desired/remove-obje
 import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
-import { isPlanStale } from '../../../daemon/operations/planning/planning.ts';
 import { auditedParams } from '../../../daemon/operations/audit/audited-params.ts';
 import { resolveSites } from '../../../plugins/sites/schema/resolve.ts';
 import type { SiteAddAnswer, SiteRow } from '../../../plugins/sites/operations/site-answers.ts';
@@ -23,6 +22,7 @@ import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { withEditing } from '../operations/editing.ts';
 import { numberedPorts } from '../../../plugins/firewall/plan/firewall-inputs.ts';
 import { providerKey } from '../../../crdt/rented-hosts.ts';
+import { isPlanStale } from '../../../daemon/health/plans/waiting-steps.ts';
 
 let node: FakeNode;
 const operations = [
