@@ -4,7 +4,7 @@ WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
-RUN node bootstrap/build.ts --bundle-only && mkdir /out && tar -xzf dist/trellis-*.tar.gz -C /out
+RUN node bootstrap/release/build.ts --bundle-only && mkdir /out && tar -xzf dist/trellis-*.tar.gz -C /out
 
 FROM node:24-slim
 # Service addresses are packet filter rules of the host; haproxy carries the sites.

@@ -3,9 +3,9 @@
 import { spawn } from 'node:child_process';
 import os from 'node:os';
 import path from 'node:path';
-import { ensureEngine } from './engine.mjs';
-import { fullPackages, needPackages, releasePackages, testPackages } from './packages.mjs';
-import { fail, prepare, root, say, toolEnv } from './setup.mjs';
+import { ensureEngine } from './checkout/engine.mjs';
+import { fullPackages, needPackages, releasePackages, testPackages } from './checkout/packages.mjs';
+import { fail, prepare, root, say, toolEnv } from './checkout/setup.mjs';
 
 /** How often to check that the parent npm process is still alive, so that the child can be stopped if npm is killed. */
 const parentCheckMs = 250;
@@ -18,15 +18,15 @@ const targets = {
   test: (args) => node(['test/run/main.ts', 'quick', ...args]),
   'test:ci': (args) => node(['test/run/main.ts', 'ci', ...args]),
   'test:full': (args) => node(['test/run/main.ts', 'full', ...args]),
-  generate: () => node(['bootstrap/generate.ts']),
+  generate: () => node(['bootstrap/generate/generate.ts']),
   check,
   sim: (args) => node(['test/sim/vopr.ts', ...args]),
   model: withPackages('test/model/check.ts', fullPackages, 'the model checks'),
   e2e: (args) => node(['test/run/main.ts', 'e2e', ...args]),
   bench: withPackages('test/bench/bench.ts', [...testPackages, ...fullPackages], 'the benchmarks'),
   shots: withPackages('test/page/shots.ts', fullPackages, 'the screenshots'),
-  build: (args) => node(['bootstrap/build.ts', ...args]),
-  release: withPackages('bootstrap/release.ts', releasePackages, 'release builds'),
+  build: (args) => node(['bootstrap/release/build.ts', ...args]),
+  release: withPackages('bootstrap/release/release.ts', releasePackages, 'release builds'),
   soak: withPackages('test/soak/main.ts', [...testPackages, ...fullPackages], 'the soak test'),
   prepare: preparePackage,
 };
@@ -107,7 +107,7 @@ async function check(args) {
     ['knip'],
   ];
   // The type checker reads the generated API files.
-  let status = await node(['bootstrap/api-files.ts']);
+  let status = await node(['bootstrap/generate/api-files.ts']);
   for (const [tool, ...options] of steps) {
     const ended = await node([path.join(root, 'node_modules', '.bin', tool), ...options]);
     if (ended !== 0) say(`check: ${tool} reported problems`);
@@ -123,5 +123,5 @@ async function check(args) {
 async function preparePackage() {
   const isPacked = ['pack', 'publish'].includes(process.env['npm_command'] ?? '');
   if (!isPacked && process.env['INIT_CWD'] === root) return 0;
-  return node(['bootstrap/npm-package.ts']);
+  return node(['bootstrap/release/npm-package.ts']);
 }

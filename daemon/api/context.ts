@@ -31,7 +31,7 @@ export interface ApiContext {
   session(id: SessionId): EditSession | null;
   /** Returns the handler for join requests, or null if this host is not in a cluster. */
   admission(): Admission | null;
-  /** Returns the join script (see `bootstrap/join-script.ts`), or null if this host is not in a cluster. */
+  /** Returns the join script (see `bootstrap/install/join-script.ts`), or null if this host is not in a cluster. */
   joinScript(): string | null;
   /**
    * Returns the install script for joining hosts, without the values that each invitation supplies. The script is

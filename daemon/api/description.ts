@@ -6,7 +6,7 @@ let generated: Promise<void> | undefined;
 export async function describedApi(version: string): Promise<string> {
   // A bundle includes the document. A source checkout generates it on the first request.
   if (import.meta.filename.endsWith('.ts'))
-    await (generated ??= import('../../bootstrap/api-files.ts').then((files) =>
+    await (generated ??= import('../../bootstrap/generate/api-files.ts').then((files) =>
       files.updateApiFiles(),
     ));
   const text = await readFile(new URL('openapi.json', import.meta.url), 'utf8');

@@ -29,7 +29,7 @@ export function guardArguments(start: GuardStart): string[] {
 /**
  * Node.js flags that minimize an idle guard's memory use: a small young generation, garbage collection before the heap
  * doubles, one helper thread, and optimization of only the hottest code, since a guard mostly waits or runs in the
- * kernel. `bootstrap/trellis.sh` and `trellis.mjs` also start guards and duplicate these flags.
+ * kernel. `bootstrap/release/trellis.sh` and `trellis.mjs` also start guards and duplicate these flags.
  */
 export const guardNodeFlags = [
   '--max-semi-space-size=1',

@@ -1,8 +1,12 @@
 /** Provides what a joining host needs: the join command, the script that it downloads, and the release bundle. */
 import { join } from 'node:path';
-import { BundleSource } from '../../bootstrap/bundle-source.ts';
-import { pinnedScript, renderInvitation, renderJoinScript } from '../../bootstrap/join-script.ts';
-import type { Pins } from '../../bootstrap/join-script.ts';
+import { BundleSource } from '../../bootstrap/install/bundle-source.ts';
+import {
+  pinnedScript,
+  renderInvitation,
+  renderJoinScript,
+} from '../../bootstrap/install/join-script.ts';
+import type { Pins } from '../../bootstrap/install/join-script.ts';
 import { hex } from '../../crdt/ids.ts';
 import { systemCrypto } from '../base/crypto.ts';
 import { refuse } from '../base/errors.ts';

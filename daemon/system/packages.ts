@@ -1,6 +1,6 @@
 /**
  * The programs that the daemon starts, with their packages and minimum versions. Tests compare the table with
- * `daemon/docs/reference/programs.md`, and with `bootstrap/install-engine.sh`, which runs on hosts without Node.
+ * `daemon/docs/reference/programs.md`, and with `bootstrap/install/install-engine.sh`, which runs on hosts without Node.
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** Type declarations for the non-code imports that esbuild resolves. See `bootstrap/page-build.ts`. */
+/** Type declarations for the non-code imports that esbuild resolves. See `bootstrap/web-ui/page-build.ts`. */
 declare module 'icon:*' {
   /** The inner elements of a 24×24 SVG icon. */
   const shapes: string;

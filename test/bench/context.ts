@@ -3,7 +3,7 @@ import { chmod, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
-import { buildBundle } from '../../bootstrap/build.ts';
+import { buildBundle } from '../../bootstrap/release/build.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { budgetOf } from './budgets.ts';
 import type { Figure, Row } from './row.ts';

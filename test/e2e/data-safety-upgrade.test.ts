@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { layOut } from '../../bootstrap/build.ts';
+import { layOut } from '../../bootstrap/release/build.ts';
 import { eventually } from '../await.ts';
 import { BundledCluster, layOutCommit, releasedCommits } from '../testbed/bundled-cluster.ts';
 import {

@@ -4,9 +4,9 @@
  */
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { writeArchive, type Archive, type Bundle } from '../../bootstrap/archive.ts';
-import { buildBundle, layOut } from '../../bootstrap/build.ts';
-import { buildDebianPackage } from '../../bootstrap/debian.ts';
+import { writeArchive, type Archive, type Bundle } from '../../bootstrap/release/archive.ts';
+import { buildBundle, layOut } from '../../bootstrap/release/build.ts';
+import { buildDebianPackage } from '../../bootstrap/release/debian.ts';
 import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import { eventually } from '../await.ts';
 import { layOutCommit } from '../testbed/bundled-cluster.ts';

@@ -6,7 +6,7 @@
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { buildBundle } from '../../bootstrap/build.ts';
+import { buildBundle } from '../../bootstrap/release/build.ts';
 import { repoDir, type LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 import { Testbed } from '../testbed/testbed.ts';

@@ -6,8 +6,8 @@
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { writeArchive } from '../../bootstrap/archive.ts';
-import { layOut } from '../../bootstrap/build.ts';
+import { writeArchive } from '../../bootstrap/release/archive.ts';
+import { layOut } from '../../bootstrap/release/build.ts';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import type { DoctorAnswer } from '../../daemon/answers/doctor.ts';
 import type { ServiceDetails } from '../../daemon/answers/service.ts';

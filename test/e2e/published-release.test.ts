@@ -4,7 +4,7 @@
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { buildBundle } from '../../bootstrap/build.ts';
+import { buildBundle } from '../../bootstrap/release/build.ts';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { version } from '../../daemon/base/version.ts';

@@ -6,7 +6,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { layOut } from '../../bootstrap/build.ts';
+import { layOut } from '../../bootstrap/release/build.ts';
 import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
 import { eventually } from '../await.ts';
 import { testSize } from '../run/test-size.ts';

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { writeArchive } from '../../bootstrap/archive.ts';
+import { writeArchive } from '../../bootstrap/release/archive.ts';
 import { knownLevel } from '../../crdt/levels.ts';
 import type { SecretRow } from '../../plugins/secrets/operations/answers.ts';
 import { eventually } from '../await.ts';

@@ -4,7 +4,7 @@
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { writeArchive } from '../../bootstrap/archive.ts';
+import { writeArchive } from '../../bootstrap/release/archive.ts';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { eventually } from '../await.ts';

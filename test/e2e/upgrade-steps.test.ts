@@ -2,8 +2,8 @@
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { buildBundle } from '../../bootstrap/build.ts';
-import { addOtherRuntime } from '../../bootstrap/other-architecture.ts';
+import { buildBundle } from '../../bootstrap/release/build.ts';
+import { addOtherRuntime } from '../../bootstrap/release/other-architecture.ts';
 import { version } from '../../daemon/base/version.ts';
 import { BankProject } from '../testbed/bank-project.ts';
 import { bundleCommit, releasedCommits } from '../testbed/bundled-cluster.ts';

@@ -6,7 +6,7 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { layOut } from '../../bootstrap/build.ts';
+import { layOut } from '../../bootstrap/release/build.ts';
 import type { LeaseDetails } from '../../daemon/answers/lease.ts';
 import { eventually } from '../await.ts';
 import { BundledCluster } from '../testbed/bundled-cluster.ts';

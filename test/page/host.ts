@@ -3,7 +3,7 @@
  * and status facts.
  */
 import { mkdirSync } from 'node:fs';
-import { pinnedScript, renderInvitation } from '../../bootstrap/join-script.ts';
+import { pinnedScript, renderInvitation } from '../../bootstrap/install/join-script.ts';
 import { hex } from '../../crdt/ids.ts';
 import { storageTopic, type StorageFact } from '../../crdt/facts/storage-fact.ts';
 import { AlertWatch } from '../../daemon/health/alerts/watch.ts';

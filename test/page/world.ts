@@ -8,8 +8,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { pinnedScript } from '../../bootstrap/join-script.ts';
-import { PageSource } from '../../bootstrap/page-source.ts';
+import { pinnedScript } from '../../bootstrap/install/join-script.ts';
+import { PageSource } from '../../bootstrap/web-ui/page-source.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { knownLevel } from '../../crdt/levels.ts';
 import { seal } from '../../crdt/records.ts';

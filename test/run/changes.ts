@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { fail, root } from '../../bootstrap/setup.mjs';
+import { fail, root } from '../../bootstrap/checkout/setup.mjs';
 import type { Sources } from './since.ts';
 
 /** Larger than any file listing of this project. */

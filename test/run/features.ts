@@ -1,7 +1,7 @@
 /** Derives from the plugins which source folders a feature has, and how to recognize a test that uses it. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { root } from '../../bootstrap/setup.mjs';
+import { root } from '../../bootstrap/checkout/setup.mjs';
 import { plugins } from '../../plugins/list.ts';
 
 export interface Feature {

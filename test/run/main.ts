@@ -4,14 +4,14 @@
  */
 import { globSync } from 'node:fs';
 import path from 'node:path';
-import { updateApiFiles } from '../../bootstrap/api-files.ts';
+import { updateApiFiles } from '../../bootstrap/generate/api-files.ts';
 import {
   fullPackages,
   guestPackages,
   needPackages,
   testPackages,
-} from '../../bootstrap/packages.mjs';
-import { fail, root, say } from '../../bootstrap/setup.mjs';
+} from '../../bootstrap/checkout/packages.mjs';
+import { fail, root, say } from '../../bootstrap/checkout/setup.mjs';
 import { cleanUpAbandoned } from '../testbed/cleanup.ts';
 import { changedSince, contentId, readSources } from './changes.ts';
 import { loadFeatures } from './features.ts';

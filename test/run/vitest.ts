@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { root, toolEnv } from '../../bootstrap/setup.mjs';
+import { root, toolEnv } from '../../bootstrap/checkout/setup.mjs';
 import { killLeftovers } from './leftovers.ts';
 import type { Job } from './plan.ts';
 import { resultsOf, type FileReport, type Result } from './results.ts';

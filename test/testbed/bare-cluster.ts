@@ -7,7 +7,7 @@
  *   await cluster.json(0, ['apply', '-f', '/srv/shop/compose.yaml', '--wait']);
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { buildBundle } from '../../bootstrap/build.ts';
+import { buildBundle } from '../../bootstrap/release/build.ts';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { bareRoot } from './bare-root.ts';
 import { TestCluster } from './cluster.ts';

@@ -19,7 +19,7 @@ const makeMsMax = 15 * 60_000;
 /** The packages on a minimal machine. busybox is used to build test images. */
 const present = ['ca-certificates', 'curl', 'iproute2', 'procps', 'busybox-static'];
 /**
- * The packages that the installer (`bootstrap/install-engine.sh`) installs, plus those that the daemon installs when
+ * The packages that the installer (`bootstrap/install/install-engine.sh`) installs, plus those that the daemon installs when
  * it needs them.
  */
 const toInstall = [

@@ -1,10 +1,10 @@
 /** Makes bundles of several versions from one build of the working tree. Each takes about a second. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { knownLevel } from '../../crdt/levels.ts';
-import { contentHash } from '../../bootstrap/archive.ts';
-import { layOut } from '../../bootstrap/build.ts';
+import { contentHash } from '../../bootstrap/release/archive.ts';
+import { layOut } from '../../bootstrap/release/build.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
-import { addOtherRuntime } from '../../bootstrap/other-architecture.ts';
+import { addOtherRuntime } from '../../bootstrap/release/other-architecture.ts';
 
 const marker = '0.0.0-variant';
 const slow = { timeoutMs: 300_000 };

@@ -22,7 +22,7 @@ import { connect, type Socket } from 'node:net';
 import { setPriority, tmpdir } from 'node:os';
 import path from 'node:path';
 import { hex, type ClusterId, type HostId, type NodeId } from '../../crdt/ids.ts';
-import { buildProgram } from '../../bootstrap/build.ts';
+import { buildProgram } from '../../bootstrap/release/build.ts';
 import { keyPairFromSeed } from '../../daemon/base/crypto.ts';
 import { certifyLeaseKey } from '../../daemon/lease/wire/certificate.ts';
 import type {

@@ -21,7 +21,7 @@
  * `<host.dir>/srv`. Hosts can attach loop devices and mount btrfs.
  */
 import { copyFileSync } from 'node:fs';
-import { buildBundle } from '../../bootstrap/build.ts';
+import { buildBundle } from '../../bootstrap/release/build.ts';
 import { runCommand } from '../../bootstrap/local-cluster/run-command.ts';
 import type { CommandOptions, CommandResult } from '../../bootstrap/local-cluster/run-command.ts';
 import { eventually } from '../await.ts';

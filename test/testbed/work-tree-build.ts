@@ -18,7 +18,7 @@ import {
 } from 'node:fs/promises';
 import path from 'node:path';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
-import { root } from '../../bootstrap/setup.mjs';
+import { root } from '../../bootstrap/checkout/setup.mjs';
 import { version } from '../../daemon/base/version.ts';
 
 const buildsDir = path.join(root, 'dist/testbed');
@@ -50,7 +50,7 @@ function sourcesHash(): string {
 }
 
 async function build(dir: string): Promise<void> {
-  const { layOutPrograms } = await import('../../bootstrap/build.ts');
+  const { layOutPrograms } = await import('../../bootstrap/release/build.ts');
   await mkdir(buildsDir, { recursive: true });
   await removeUnused();
   const draft = await mkdtemp(`${dir}.`);

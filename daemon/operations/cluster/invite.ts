@@ -43,14 +43,14 @@ import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { settingsOfRoles } from '../../../crdt/privileges/settings.ts';
 import { isWitness, witnessLevel } from '../../../crdt/witness-hosts.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
-import type { renderInvitation as renderLine } from '../../../bootstrap/join-script.ts';
+import type { renderInvitation as renderLine } from '../../../bootstrap/install/join-script.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
 
 export interface InviteDeps {
   readonly lifecycle: Lifecycle;
-  /** Builds the join command. Implemented in `bootstrap/join-script.ts`. */
+  /** Builds the join command. Implemented in `bootstrap/install/join-script.ts`. */
   readonly renderInvitation: (...args: Parameters<typeof renderLine>) => Promise<string>;
 }
 

@@ -8,7 +8,7 @@ export function Icon({ shapes, label }: { readonly shapes: string; readonly labe
       class="icon"
       viewBox="0 0 24 24"
       {...(label === undefined ? { 'aria-hidden': 'true' } : { role: 'img', 'aria-label': label })}
-      // The markup is bundled at build time and never comes from user input. See `bootstrap/page-build.ts`.
+      // The markup is bundled at build time and never comes from user input. See `bootstrap/web-ui/page-build.ts`.
       dangerouslySetInnerHTML={{ __html: shapes }}
     />
   );

@@ -1,8 +1,8 @@
-/** Adds builds to this host's installation, and starts the switch to one. `bootstrap/install-upgrade.sh` does the rest. */
+/** Adds builds to this host's installation, and starts the switch to one. `bootstrap/install/install-upgrade.sh` does the rest. */
 import { constants, existsSync, readFileSync } from 'node:fs';
 import { chmod, copyFile, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { contentHash } from '../../../bootstrap/archive.ts';
+import { contentHash } from '../../../bootstrap/release/archive.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { freeBytes } from '../../../daemon/sdk/usage.ts';
 import { readText } from '../../../daemon/system/atomic-file.ts';

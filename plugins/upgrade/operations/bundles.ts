@@ -2,9 +2,13 @@
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
-import { archiveAt } from '../../../bootstrap/archive.ts';
-import { BundleSource } from '../../../bootstrap/bundle-source.ts';
-import { convertBundle, otherArch, otherRuntime } from '../../../bootstrap/other-architecture.ts';
+import { archiveAt } from '../../../bootstrap/release/archive.ts';
+import { BundleSource } from '../../../bootstrap/install/bundle-source.ts';
+import {
+  convertBundle,
+  otherArch,
+  otherRuntime,
+} from '../../../bootstrap/release/other-architecture.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';

@@ -3,7 +3,7 @@ import { verify } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { archiveAt } from '../../../bootstrap/archive.ts';
+import { archiveAt } from '../../../bootstrap/release/archive.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { readText } from '../../../daemon/system/atomic-file.ts';

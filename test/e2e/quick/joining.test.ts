@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { layOut } from '../../../bootstrap/build.ts';
+import { layOut } from '../../../bootstrap/release/build.ts';
 import type { LocalHost } from '../../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../../await.ts';
 import type { TestCluster } from '../../testbed/cluster.ts';

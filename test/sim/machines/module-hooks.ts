@@ -25,7 +25,7 @@ const closed: Readonly<Record<string, string | null>> = {
 const partial: Readonly<Record<string, string>> = {
   'node:crypto': 'crypto.ts',
   '@libp2p/crypto/keys': 'libp2p-keys.ts',
-  'bootstrap/bundle-source.ts': 'bundle-source.ts',
+  'bootstrap/install/bundle-source.ts': 'bundle-source.ts',
   'crdt/facts/tunnel-fact.ts': 'tunnel-fact.ts',
   'daemon/api/create-api.ts': 'api.ts',
   'daemon/base/crypto.ts': 'signatures.ts',

@@ -1,4 +1,4 @@
-/** Stands in for `bootstrap/install-upgrade.sh` and its systemd unit, with the same files as the interface to the daemons. */
+/** Stands in for `bootstrap/install/install-upgrade.sh` and its systemd unit, with the same files as the interface to the daemons. */
 import { basename } from 'node:path';
 import { current, SimProcess } from './kernel.ts';
 import type { Machine } from './machine.ts';

@@ -8,7 +8,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { fastify } from 'fastify';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { runtimeFiles } from '../../../bootstrap/build.ts';
+import { runtimeFiles } from '../../../bootstrap/release/build.ts';
 import type { ApiContext } from '../../../daemon/api/context.ts';
 import { EventFollowers } from '../../../daemon/api/events.ts';
 import description from '../../../daemon/api/openapi.json' with { type: 'json' };
@@ -72,7 +72,7 @@ test('the release bundle includes the OpenAPI document', () => {
   expect(runtimeFiles.map((file) => path.basename(file))).toContain(read);
 });
 
-test('documents exactly the routes that are served (otherwise update bootstrap/api-description/routes.ts)', () => {
+test('documents exactly the routes that are served (otherwise update bootstrap/generate/api-description/routes.ts)', () => {
   const app = fastify();
   const served = new Set<string>();
   app.addHook('onRoute', ({ method, url }) => {

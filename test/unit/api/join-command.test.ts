@@ -1,7 +1,10 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { renderJoinCommand, renderJoinCommandWithoutCurl } from '../../../bootstrap/join-script.ts';
+import {
+  renderJoinCommand,
+  renderJoinCommandWithoutCurl,
+} from '../../../bootstrap/install/join-script.ts';
 import { newCluster } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
 import { startWorld } from './world.ts';

@@ -1,6 +1,6 @@
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { buildPage } from '../../../bootstrap/page-build.ts';
+import { buildPage } from '../../../bootstrap/web-ui/page-build.ts';
 import { newCluster } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
 import { overHttps, startWorld } from './world.ts';

@@ -5,7 +5,7 @@ import { request as httpsRequest } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { PageSource } from '../../../bootstrap/page-source.ts';
+import { PageSource } from '../../../bootstrap/web-ui/page-source.ts';
 import { createApi } from '../../../daemon/api/create-api.ts';
 import type { Api, ApiLimits } from '../../../daemon/api/create-api.ts';
 import { TokenTable } from '../../../daemon/api/tokens.ts';

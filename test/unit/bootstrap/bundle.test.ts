@@ -17,9 +17,9 @@ import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { knownLevel } from '../../../crdt/levels.ts';
-import { contentHash, writeArchive } from '../../../bootstrap/archive.ts';
-import { BundleSource } from '../../../bootstrap/bundle-source.ts';
-import { sharedLibraries } from '../../../bootstrap/runtime.ts';
+import { contentHash, writeArchive } from '../../../bootstrap/release/archive.ts';
+import { BundleSource } from '../../../bootstrap/install/bundle-source.ts';
+import { sharedLibraries } from '../../../bootstrap/release/runtime.ts';
 
 let work: string;
 beforeEach(() => (work = mkdtempSync(path.join(os.tmpdir(), 'bundle-'))));

@@ -23,7 +23,7 @@ import {
   renderJoinCommand,
   renderJoinCommandWithoutCurl,
   renderJoinScript,
-} from '../../../bootstrap/join-script.ts';
+} from '../../../bootstrap/install/join-script.ts';
 import { hostMinimums } from '../../../crdt/facts/minimums.ts';
 import type { ClusterId } from '../../../crdt/ids.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
@@ -350,7 +350,7 @@ describe('the join script', () => {
     const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-run-'));
     mkdirSync(path.join(dir, 'guard'));
     const look = `
-      . ${path.join(root, 'bootstrap/install-common.sh')}
+      . ${path.join(root, 'bootstrap/install/install-common.sh')}
       run=${dir} ports=${leasePortDefault} no_engine=1
       min_cpus=1 min_memory_mib=1 min_disk_mib=1 min_kernel=1.0 min_engine=1.0
       is_listening() { true; }
@@ -426,7 +426,7 @@ describe('the join script', () => {
       sh(`unshare -rn sh -eu <<'END'
         ip link set lo up; ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up
         ip address add 10.0.0.5/24 dev eth0; ip route add default via 10.0.0.1
-        . ${path.join(root, 'bootstrap/install-common.sh')}
+        . ${path.join(root, 'bootstrap/install/install-common.sh')}
         advertise=${address} force=${force}
         check_advertise\nEND`);
     const warned = { exit: 0, err: expect.stringContaining('only if NAT forwards it') };

@@ -3,7 +3,7 @@ import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { expect, test } from 'vitest';
-import boundaries from '../../../bootstrap/boundary-rules.mjs';
+import boundaries from '../../../bootstrap/lint/boundary-rules.mjs';
 
 const refused = [
   "text.includes('did not start');",

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync 
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { layOutPage, licenses } from '../../../bootstrap/build.ts';
-import { PageSource } from '../../../bootstrap/page-source.ts';
+import { layOutPage, licenses } from '../../../bootstrap/release/build.ts';
+import { PageSource } from '../../../bootstrap/web-ui/page-source.ts';
 import { silentLog } from '../../../daemon/base/logger.ts';
 
 let work: string;

@@ -5,7 +5,7 @@ import { builtinModules } from 'node:module';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { buildProgram } from '../../../bootstrap/build.ts';
+import { buildProgram } from '../../../bootstrap/release/build.ts';
 
 test.each(['cli', 'daemon', 'reader'] as const)(
   '%s imports only built-in Node modules',

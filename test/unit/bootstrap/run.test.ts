@@ -10,7 +10,7 @@ import {
   missingPackages,
   testPackages,
   withoutCluster,
-} from '../../../bootstrap/packages.mjs';
+} from '../../../bootstrap/checkout/packages.mjs';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 

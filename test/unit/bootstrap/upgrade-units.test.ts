@@ -12,7 +12,7 @@ test('the rollback of an upgrade leaves the units of plugins alone', () => {
       `ExecStart=/bin/sh /var/lib/trellis/plugins/${name}/start.sh\n`,
     );
   const [ownUnits] = /^own_units\(\).*?^}/ms.exec(
-    readFileSync('bootstrap/install-upgrade.sh', 'utf8'),
+    readFileSync('bootstrap/install/install-upgrade.sh', 'utf8'),
   )!;
   const listed = execFileSync('sh', ['-c', `${ownUnits}; units=$0; own_units`, units.path]);
   expect(String(listed)).toBe('trellis.service\n');

@@ -3,8 +3,8 @@ import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { buildVersion } from '../../../bootstrap/build-version.ts';
-import { debianVersion } from '../../../bootstrap/debian.ts';
+import { buildVersion } from '../../../bootstrap/release/build-version.ts';
+import { debianVersion } from '../../../bootstrap/release/debian.ts';
 import { buildAt, runningBuild } from '../../../daemon/base/running-build.ts';
 import { version } from '../../../daemon/base/version.ts';
 import packageJson from '../../../package.json' with { type: 'json' };
@@ -24,7 +24,7 @@ test('the version matches package.json', () => {
 
 test('a build has the commit of a checkout or of a source archive, and none in a plain copy', () => {
   mkdirSync(path.join(work, 'bootstrap'));
-  writeFileSync(path.join(work, 'bootstrap/commit.txt'), '$Format:%H %ct$\n');
+  writeFileSync(path.join(work, 'bootstrap/release/commit.txt'), '$Format:%H %ct$\n');
   cpSync(path.join(root, '.gitattributes'), path.join(work, '.gitattributes'));
   const commit = sh(`
     git init -q && git add . && git -c user.name=a -c user.email=a@example.com commit -qm one

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { renderJoinCommand } from '../../../bootstrap/join-script.ts';
+import { renderJoinCommand } from '../../../bootstrap/install/join-script.ts';
 import { parseTicket } from '../../../daemon/cli/handlers/join.ts';
 
 const caPem = `-----BEGIN CERTIFICATE-----\n${'QUJD'.repeat(16)}\nREVG\n-----END CERTIFICATE-----\n`;

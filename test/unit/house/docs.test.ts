@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { errorDocsFile, renderErrorDocs } from '../../../bootstrap/error-docs.ts';
+import { errorDocsFile, renderErrorDocs } from '../../../bootstrap/generate/error-docs.ts';
 import { commands } from '../../../daemon/commands/table.ts';
 import packageJson from '../../../package.json' with { type: 'json' };
 import { runsDocument } from '../../run/since.ts';

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { filesOf, root } from './repository.ts';
-import { pluginLists } from '../../../bootstrap/plugin-lists.ts';
+import { pluginLists } from '../../../bootstrap/generate/plugin-lists.ts';
 import { plugins } from '../../../plugins/list.ts';
-import { pluginContracts } from '../../../bootstrap/boundary-rules.mjs';
+import { pluginContracts } from '../../../bootstrap/lint/boundary-rules.mjs';
 
 const files = new Set(filesOf('{daemon,crdt,plugins,bootstrap}/**/*.{ts,tsx,mjs}'));
 

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { Ajv } from 'ajv';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { fileDocsFile, renderFileDocs } from '../../../bootstrap/file-docs.ts';
+import { fileDocsFile, renderFileDocs } from '../../../bootstrap/generate/file-docs.ts';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { Described } from '../../../crdt/kinds/field.ts';
 import { nameInFile } from '../../../crdt/kinds/group.ts';

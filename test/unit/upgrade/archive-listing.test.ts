@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { pack, type Pack } from 'tar-stream';
 import { afterAll, expect, test } from 'vitest';
-import { writeArchive } from '../../../bootstrap/archive.ts';
+import { writeArchive } from '../../../bootstrap/release/archive.ts';
 import { Installation } from '../../../plugins/upgrade/agent/installation.ts';
 import { archiveProblem } from '../../../plugins/upgrade/archive-listing.ts';
 

@@ -8,8 +8,8 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { zstdCompressSync } from 'node:zlib';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
-import { writeArchive } from '../../../bootstrap/archive.ts';
-import { writeManifest } from '../../../bootstrap/runtime.ts';
+import { writeArchive } from '../../../bootstrap/release/archive.ts';
+import { writeManifest } from '../../../bootstrap/release/runtime.ts';
 import { addConverted, bundlesByArch } from '../../../plugins/upgrade/operations/bundles.ts';
 import { downloadRelease } from '../../../plugins/upgrade/operations/releases.ts';
 

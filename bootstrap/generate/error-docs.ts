@@ -1,9 +1,9 @@
 /**
  * Generates the manual's error reference from the error table. A test compares the two, so run `npm run generate` after changing the table.
  */
-import { errorTable, retiredCodes, type ErrorKind } from '../daemon/base/errors.ts';
+import { errorTable, retiredCodes, type ErrorKind } from '../../daemon/base/errors.ts';
 
-export const errorDocsFile = new URL('../daemon/docs/reference/errors.md', import.meta.url);
+export const errorDocsFile = new URL('../../daemon/docs/reference/errors.md', import.meta.url);
 
 const exits: Readonly<Record<ErrorKind['exit'], string>> = {
   1: 'failed',

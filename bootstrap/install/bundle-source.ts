@@ -16,10 +16,10 @@ import {
   symlink,
 } from 'node:fs/promises';
 import path from 'node:path';
-import { writeFileAtomic } from '../daemon/system/atomic-file.ts';
-import { archiveAt, contentHash, writeArchive, type Bundle } from './archive.ts';
-import { addOtherRuntime, convertBundle, otherArch } from './other-architecture.ts';
-import { addRuntime, type BundleManifest } from './runtime.ts';
+import { writeFileAtomic } from '../../daemon/system/atomic-file.ts';
+import { archiveAt, contentHash, writeArchive, type Bundle } from '../release/archive.ts';
+import { addOtherRuntime, convertBundle, otherArch } from '../release/other-architecture.ts';
+import { addRuntime, type BundleManifest } from '../release/runtime.ts';
 
 /** Creates and caches the release bundle. Concurrent calls share one build. No other daemon may use `cacheDir`. */
 export class BundleSource {
@@ -74,7 +74,7 @@ export class BundleSource {
       return await this.#installed(JSON.parse(await readFile(aboutFile, 'utf8')) as BundleManifest);
     await this.#clear(null);
     if (existsSync(path.join(this.#home, 'VERSION'))) return await this.#complete();
-    const { buildBundle } = await import('./build.ts');
+    const { buildBundle } = await import('../release/build.ts');
     return await buildBundle(this.#cacheDir);
   }
 

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { version } from '../daemon/base/version.ts';
+import { version } from '../../daemon/base/version.ts';
 
 export interface Commit {
   /** The first seven digits of the commit's hash. */
@@ -27,7 +27,7 @@ export function sourceCommit(dir = sourceDir): Commit | null {
         cwd: dir,
         encoding: 'utf8',
       }).stdout
-    : readFileSync(path.join(dir, 'bootstrap/commit.txt'), 'utf8');
+    : readFileSync(path.join(dir, 'bootstrap/release/commit.txt'), 'utf8');
   const [, id, seconds] = /^([\da-f]{7})[\da-f]+ (\d+)$/m.exec(line ?? '') ?? [];
   return id === undefined ? null : { id, seconds: Number(seconds) };
 }

@@ -6,12 +6,12 @@
  * the script runs. The invitation code is passed on standard input, never in arguments or environment variables, which
  * other users of the machine could read.
  */
-import type { InvitationForm } from '../daemon/trust/invites.ts';
+import type { InvitationForm } from '../../daemon/trust/invites.ts';
 import { readFileSync } from 'node:fs';
-import { hostMinimums, type Minimums } from '../crdt/facts/minimums.ts';
-import { knownLevel } from '../crdt/levels.ts';
-import { ClusterError, invalid } from '../daemon/base/errors.ts';
-import { version } from '../daemon/base/version.ts';
+import { hostMinimums, type Minimums } from '../../crdt/facts/minimums.ts';
+import { knownLevel } from '../../crdt/levels.ts';
+import { ClusterError, invalid } from '../../daemon/base/errors.ts';
+import { version } from '../../daemon/base/version.ts';
 
 export interface JoinTarget {
   /** The public CA certificate, in PEM format, that signs every member's API certificate. */

@@ -3,7 +3,7 @@ import { createPrivateKey, createPublicKey, sign, type KeyObject } from 'node:cr
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { version as sourceVersion } from '../daemon/base/version.ts';
+import { version as sourceVersion } from '../../daemon/base/version.ts';
 import { archiveAt, type Archive } from './archive.ts';
 import { buildBundle } from './build.ts';
 import { buildDebianPackage, template } from './debian.ts';

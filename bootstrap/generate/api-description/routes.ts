@@ -3,14 +3,14 @@
  * test compares them with the routes that the daemon serves.
  */
 import type { ZodType } from 'zod';
-import { inputSchema, startSchema } from '../../daemon/api/calls.ts';
-import { introduceBodySchema } from '../../daemon/trust/introduce.ts';
+import { inputSchema, startSchema } from '../../../daemon/api/calls.ts';
+import { introduceBodySchema } from '../../../daemon/trust/introduce.ts';
 import {
   checkAnswerSchema,
   checkRequestSchema,
   joinAnswerSchema,
   joinRequestSchema,
-} from '../../daemon/trust/join-wire.ts';
+} from '../../../daemon/trust/join-wire.ts';
 import { errorResponsesFor } from './error-responses.ts';
 import { schemaOf, type Schema } from './schema.ts';
 

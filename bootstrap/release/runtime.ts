@@ -4,7 +4,7 @@
  */
 import { chmod, copyFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { knownLevel } from '../crdt/levels.ts';
+import { knownLevel } from '../../crdt/levels.ts';
 import { contentHash } from './archive.ts';
 
 export interface BundleManifest {

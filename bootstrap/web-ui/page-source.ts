@@ -5,9 +5,9 @@
 import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, rm, stat, utimes } from 'node:fs/promises';
 import path from 'node:path';
-import { reasonOf } from '../daemon/base/errors.ts';
-import type { Log } from '../daemon/base/ports.ts';
-import { contentHash } from './archive.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
+import type { Log } from '../../daemon/base/ports.ts';
+import { contentHash } from '../release/archive.ts';
 
 export interface PageSourceOptions {
   /** Directory for the copies of this and the previous release's files. No other daemon may use it. */

@@ -1,6 +1,6 @@
 /** The error schemas of the OpenAPI document, and the HTTP statuses that each operation can return. */
-import { errorTable, type ErrorKind } from '../../daemon/base/errors.ts';
-import type { Operation } from '../../daemon/operations/operation.ts';
+import { errorTable, type ErrorKind } from '../../../daemon/base/errors.ts';
+import type { Operation } from '../../../daemon/operations/operation.ts';
 import { toNamed, type Schema } from './schema.ts';
 
 const kinds: readonly (readonly [string, ErrorKind])[] = Object.entries(errorTable);

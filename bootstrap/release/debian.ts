@@ -10,7 +10,7 @@ import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { archiveAt, type Archive, type Bundle } from './archive.ts';
 import { sourceCommit } from './build-version.ts';
-import { installParts } from './join-script.ts';
+import { installParts } from '../install/join-script.ts';
 
 const architectures: Readonly<Record<string, string>> = { x64: 'amd64', arm64: 'arm64' };
 const maintainer = 'Trellis maintainers <maintainers@trellis.example>';
@@ -85,7 +85,7 @@ export function addPrograms(tree: string, bundle: Bundle): string[] {
 
 function addDocuments(tree: string, values: Values): void {
   const compressed = {
-    [`${docDir}/changelog.gz`]: source('../CHANGELOG.md'),
+    [`${docDir}/changelog.gz`]: source('../../CHANGELOG.md'),
     [`${docDir}/changelog.Debian.gz`]: template('debian/changelog', values),
     'usr/share/man/man1/trellis.1.gz': source('debian/trellis.1'),
   };

@@ -2,9 +2,13 @@
  * Generates the manual's reference for the desired-state file from the field tables in `crdt/kinds/`. A test compares
  * the two, so run `npm run generate` after changing a table.
  */
-import { fileReference, type FieldReference, type KindReference } from '../crdt/kinds/reference.ts';
+import {
+  fileReference,
+  type FieldReference,
+  type KindReference,
+} from '../../crdt/kinds/reference.ts';
 
-export const fileDocsFile = new URL('../daemon/docs/reference/file-format.md', import.meta.url);
+export const fileDocsFile = new URL('../../daemon/docs/reference/file-format.md', import.meta.url);
 
 const head = `# The desired-state file
 

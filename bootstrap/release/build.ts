@@ -21,15 +21,15 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { build, type Metafile, type Plugin } from 'esbuild';
-import { version as sourceVersion } from '../daemon/base/version.ts';
+import { version as sourceVersion } from '../../daemon/base/version.ts';
 import { buildVersion } from './build-version.ts';
 import { buildDebianPackage, hasDpkgDeb } from './debian.ts';
-import { installParts } from './join-script.ts';
-import { buildPage } from './page-build.ts';
+import { installParts } from '../install/join-script.ts';
+import { buildPage } from '../web-ui/page-build.ts';
 import { writeArchive, type Archive, type Bundle } from './archive.ts';
 import { addOtherRuntime } from './other-architecture.ts';
 import { addRuntime } from './runtime.ts';
-import { updateApiFiles } from './api-files.ts';
+import { updateApiFiles } from '../generate/api-files.ts';
 
 const root = path.dirname(import.meta.dirname);
 
@@ -99,7 +99,7 @@ export async function layOutPrograms(dir: string, version: string): Promise<void
   for (const place of await layOutPage(path.join(lib, 'ui'))) packages.add(place);
   const wasm = fileURLToPath(import.meta.resolve('@automerge/automerge/automerge.wasm'));
   await copyFile(wasm, path.join(lib, 'automerge_wasm_bg.wasm'));
-  await copyFile(path.join(root, 'bootstrap/trellis.sh'), path.join(dir, 'bin/trellis'));
+  await copyFile(path.join(root, 'bootstrap/release/trellis.sh'), path.join(dir, 'bin/trellis'));
   await chmod(path.join(dir, 'bin/trellis'), 0o755);
   for (const file of shareFiles.filter((one) => existsSync(path.join(root, one))))
     await copyFile(path.join(root, file), path.join(share, path.basename(file)));

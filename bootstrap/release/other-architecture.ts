@@ -15,7 +15,7 @@ import { writeManifest, type BundleManifest } from './runtime.ts';
 
 export const otherRuntime = 'lib/other-node.zst';
 
-const lockFile = path.join(import.meta.dirname, '../package-lock.json');
+const lockFile = path.join(import.meta.dirname, '../../package-lock.json');
 const run = promisify(execFile);
 
 export function otherArch(arch: string): string {

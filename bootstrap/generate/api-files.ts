@@ -5,7 +5,7 @@ import { existsSync, globSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { readText } from '../daemon/system/atomic-file.ts';
+import { readText } from '../../daemon/system/atomic-file.ts';
 
 const root = path.dirname(import.meta.dirname);
 export const documentFile = path.join(root, 'daemon/api/openapi.json');
@@ -23,7 +23,9 @@ export async function sourceStamp(): Promise<string> {
 export async function updateApiFiles(): Promise<void> {
   const types = existsSync(documentFile) ? await readText(typesFile) : null;
   if (types?.startsWith(await sourceStamp()) === true) return;
-  await promisify(execFile)(process.execPath, [path.join(root, 'bootstrap/describe-api.ts')]);
+  await promisify(execFile)(process.execPath, [
+    path.join(root, 'bootstrap/generate/describe-api.ts'),
+  ]);
 }
 
 if (import.meta.main) await updateApiFiles();

@@ -3,13 +3,13 @@
  * parameters from the operations' schemas and the CLI help, responses from the commands' types, and errors from the
  * error table.
  */
-import type { Command } from '../../daemon/commands/spec.ts';
-import type { Operation } from '../../daemon/operations/operation.ts';
+import type { Command } from '../../../daemon/commands/spec.ts';
+import type { Operation } from '../../../daemon/operations/operation.ts';
 import { errorSchemas, operationErrorResponses, errorResponses } from './error-responses.ts';
 import { routePaths } from './routes.ts';
 import { schemaOf, toNamed, type Schema } from './schema.ts';
 import type { TypeSchemas } from './type-schemas.ts';
-import type { Access } from '../../daemon/commands/access.ts';
+import type { Access } from '../../../daemon/commands/access.ts';
 
 export interface ApiDocument {
   readonly openapi: string;

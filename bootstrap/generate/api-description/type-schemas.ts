@@ -5,7 +5,7 @@
 import path from 'node:path';
 import { createGenerator, createProgram, DEFAULT_CONFIG, ts } from 'ts-json-schema-generator';
 import { toNamed, type Schema } from './schema.ts';
-import { operationName } from '../../daemon/commands/command.ts';
+import { operationName } from '../../../daemon/commands/command.ts';
 
 const typedFields = ['answer', 'messages', 'input'] as const;
 

@@ -1,7 +1,7 @@
 /** Writes `daemon/api/openapi.json` and the web UI's API types. `api-files.ts` runs it when they are out of date. */
-import { commands } from '../daemon/commands/table.ts';
-import { allOperations, type OperationsDeps } from '../daemon/operations/all-operations.ts';
-import { writeFileAtomic } from '../daemon/system/atomic-file.ts';
+import { commands } from '../../daemon/commands/table.ts';
+import { allOperations, type OperationsDeps } from '../../daemon/operations/all-operations.ts';
+import { writeFileAtomic } from '../../daemon/system/atomic-file.ts';
 import { clientTypes } from './api-description/client-types.ts';
 import { describeApi } from './api-description/document.ts';
 import { typeSchemas } from './api-description/type-schemas.ts';

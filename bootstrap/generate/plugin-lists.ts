@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { plugins } from '../plugins/list.ts';
+import { plugins } from '../../plugins/list.ts';
 
 /** The files that a plugin may have, and the name of the generated list for each. */
 const parts = {
