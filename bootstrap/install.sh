@@ -10,9 +10,12 @@
 set -eu
 
 here=$(cd "$(dirname "$0")" && pwd)
+# A bundle has the parts beside this script.
+parts=$here
+[ ! -d "$here/install" ] || parts=$here/install
 for part in common engine service; do
   # shellcheck source=/dev/null
-  . "$here/install-$part.sh"
+  . "$parts/install-$part.sh"
 done
 
 # These values must match crdt/facts/minimums.ts, which a test checks.

@@ -7,14 +7,16 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { readText } from '../../daemon/system/atomic-file.ts';
 
-const root = path.dirname(import.meta.dirname);
+const root = path.resolve(import.meta.dirname, '../..');
 export const documentFile = path.join(root, 'daemon/api/openapi.json');
 export const typesFile = path.join(root, 'daemon/answers/api-types.ts');
 
 /** Returns the first line of the types file, which identifies the source that it was generated from. */
 export async function sourceStamp(): Promise<string> {
   const hash = createHash('sha256');
-  const files = globSync('{crdt,daemon,plugins,bootstrap/api-description}/**/*.ts', { cwd: root });
+  const files = globSync('{crdt,daemon,plugins,bootstrap/generate/api-description}/**/*.ts', {
+    cwd: root,
+  });
   for (const file of files.toSorted())
     if (!file.includes('/ui/')) hash.update(await readFile(path.join(root, file)));
   return `// Source: ${hash.digest('hex')}\n`;

@@ -4,7 +4,7 @@ import { updateApiFiles } from './api-files.ts';
 import { pluginLists } from './plugin-lists.ts';
 
 for (const [file, text] of pluginLists())
-  writeFileSync(new URL(`../${file}`, import.meta.url), text);
+  writeFileSync(new URL(`../../${file}`, import.meta.url), text);
 
 // These modules load the plugin lists, so they are imported only now.
 const { errorDocsFile, renderErrorDocs } = await import('./error-docs.ts');

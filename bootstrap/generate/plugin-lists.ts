@@ -28,7 +28,7 @@ export function pluginLists(): ReadonlyMap<string, string> {
   return new Map(
     Object.entries(parts).map(([part, list]) => {
       const folders = plugins.filter((name) =>
-        existsSync(path.join(import.meta.dirname, '../plugins', name, `${part}.ts`)),
+        existsSync(path.join(import.meta.dirname, '../../plugins', name, `${part}.ts`)),
       );
       const lines = [
         '/** Generated from `plugins/list.ts` by `npm run generate`. */',

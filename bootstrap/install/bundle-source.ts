@@ -20,6 +20,7 @@ import { writeFileAtomic } from '../../daemon/system/atomic-file.ts';
 import { archiveAt, contentHash, writeArchive, type Bundle } from '../release/archive.ts';
 import { addOtherRuntime, convertBundle, otherArch } from '../release/other-architecture.ts';
 import { addRuntime, type BundleManifest } from '../release/runtime.ts';
+import { runningBuild } from '../../daemon/base/running-build.ts';
 
 /** Creates and caches the release bundle. Concurrent calls share one build. No other daemon may use `cacheDir`. */
 export class BundleSource {
@@ -32,7 +33,7 @@ export class BundleSource {
    * `home` is the directory of the unpacked release bundle. The default is correct for an installed release. In a
    * source checkout, the default directory contains no bundle, so one is built on demand.
    */
-  constructor(cacheDir: string, home = path.dirname(import.meta.dirname)) {
+  constructor(cacheDir: string, home = runningBuild().home) {
     this.#cacheDir = cacheDir;
     this.#home = home;
   }

@@ -11,7 +11,7 @@ export interface Commit {
   readonly seconds: number;
 }
 
-const sourceDir = path.dirname(import.meta.dirname);
+const sourceDir = path.resolve(import.meta.dirname, '../..');
 
 /** Returns the version that a build reports: the release and, if it is known, the commit. */
 export function buildVersion(dir = sourceDir): string {

@@ -31,7 +31,7 @@ import { addOtherRuntime } from './other-architecture.ts';
 import { addRuntime } from './runtime.ts';
 import { updateApiFiles } from '../generate/api-files.ts';
 
-const root = path.dirname(import.meta.dirname);
+const root = path.resolve(import.meta.dirname, '../..');
 
 /** The entry point of each program, keyed by its name in lib/. */
 const programs = {
@@ -46,7 +46,7 @@ type Program = keyof typeof programs;
 
 /** Text files that the daemon reads at run time. They are copied next to it in lib/. */
 export const runtimeFiles = [
-  ...['join.sh.template', ...installParts].map((file) => `bootstrap/${file}`),
+  ...['join.sh.template', ...installParts].map((file) => `bootstrap/install/${file}`),
   'daemon/api/openapi.json',
   'plugins/packages/data-services.yaml',
   ...['build', 'initrd', 'disk'].map((name) => `plugins/metal/scripts/system-${name}.sh`),
@@ -54,7 +54,8 @@ export const runtimeFiles = [
 
 /** Files copied to share/: documentation, and the scripts that `install.sh` needs to install from a bundle. */
 const shareFiles = [
-  ...['install.sh', 'install-upgrade.sh', ...installParts].map((file) => `bootstrap/${file}`),
+  'bootstrap/install.sh',
+  ...['install-upgrade.sh', ...installParts].map((file) => `bootstrap/install/${file}`),
   'README.md',
   'LICENSE',
 ];
@@ -189,7 +190,7 @@ const plainHttp: Plugin = {
 const excludeCliHandlers = excludeLazyImports(/\.ts$/, /\/commands(\/[\w-]+)?\.ts$/);
 
 /** Building requires a source checkout, and an installed bundle only repacks its own files. */
-const excludeBuildTools = excludeLazyImports(/^\.\/(page-)?build\.ts$|\/api-files\.ts$/);
+const excludeBuildTools = excludeLazyImports(/\/(release\/build|page-build|api-files)\.ts$/);
 
 /** Keeps modules out of the bundle. Statically imported modules with the same file names are still bundled. */
 function excludeLazyImports(filter: RegExp, importers = /./): Plugin {

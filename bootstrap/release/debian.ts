@@ -16,6 +16,7 @@ const architectures: Readonly<Record<string, string>> = { x64: 'amd64', arm64: '
 const maintainer = 'Trellis maintainers <maintainers@trellis.example>';
 const unitDir = 'usr/lib/systemd/system';
 const docDir = 'usr/share/doc/trellis';
+const installerDir = path.join(import.meta.dirname, '../install');
 
 /** Returns the date of a package. If the commit is unknown it is fixed, so that such a build is reproducible too. */
 export function buildSeconds(): number {
@@ -73,7 +74,7 @@ export function addPrograms(tree: string, bundle: Bundle): string[] {
   execFileSync('tar', ['--touch', '-xzf', bundle.file, '-C', path.join(tree, 'usr/lib')]);
   write(tree, 'usr/bin/trellis', source('debian/trellis.sh'), 0o755);
   const script = '. ./install-common.sh; . ./install-service.sh; units=$1; write_systemd_units';
-  execFileSync('sh', ['-ec', script, 'sh', units], { cwd: import.meta.dirname });
+  execFileSync('sh', ['-ec', script, 'sh', units], { cwd: installerDir });
   const enabled: string[] = [];
   for (const name of globSync('*', { cwd: units }).toSorted()) {
     const text = readFileSync(path.join(units, name), 'utf8');
@@ -116,7 +117,9 @@ function source(name: string): string {
 export function template(name: string, values: Values): string {
   return source(name)
     .replaceAll(/@([A-Z\d]+)@/g, (all, key: string) => values[key] ?? all)
-    .replace('@INSTALLER@', () => installParts.map(source).join(''));
+    .replace('@INSTALLER@', () =>
+      installParts.map((part) => source(`../install/${part}`)).join(''),
+    );
 }
 
 function write(dir: string, name: string, content: string | Buffer, mode = 0o644): void {

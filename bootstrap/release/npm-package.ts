@@ -8,7 +8,7 @@ import path from 'node:path';
 import { buildVersion } from './build-version.ts';
 import { layOutPrograms } from './build.ts';
 
-const dir = path.join(import.meta.dirname, '../dist/package');
+const dir = path.join(import.meta.dirname, '../../dist/package');
 const draft = `${dir}.${process.pid}`;
 await mkdir(draft, { recursive: true });
 try {

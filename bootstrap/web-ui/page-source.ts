@@ -75,7 +75,9 @@ export class PageSource {
    * page.
    */
   async #build(): Promise<ReadonlyMap<string, Uint8Array>> {
-    const dirs = ['../daemon/ui', '../plugins'].map((dir) => path.join(import.meta.dirname, dir));
+    const dirs = ['../../daemon/ui', '../../plugins'].map((dir) =>
+      path.join(import.meta.dirname, dir),
+    );
     const changedMs = Math.max(...(await Promise.all(dirs.map(newestChange))));
     if (this.#built?.changedMs !== changedMs) {
       const files = import('./page-build.ts').then(

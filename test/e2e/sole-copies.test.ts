@@ -129,12 +129,12 @@ test('the data that `down` kept stops `host remove --drain` and uninstalling', l
 
 test('that data also stops a purge of the Debian package', long, async () => {
   const source = (name: string): string => readFileSync(`${repoDir}/bootstrap/${name}`, 'utf8');
-  const installer = source('install-common.sh') + source('install-service.sh');
+  const installer = source('install/install-common.sh') + source('install/install-service.sh');
   host(0).writeFile(
     '/root/postrm',
-    source('debian/postrm.sh').replace('@INSTALLER@', () => installer),
+    source('release/debian/postrm.sh').replace('@INSTALLER@', () => installer),
   );
-  await host(0).mustExec(`sh ${repoDir}/bootstrap/debian/prerm.sh remove`);
+  await host(0).mustExec(`sh ${repoDir}/bootstrap/release/debian/prerm.sh remove`);
   const { code, stderr } = await host(0).exec('sh /root/postrm purge');
   expect({ code, stderr }).toMatchObject({
     code: 1,

@@ -54,7 +54,9 @@ async function buildCommit(commit: string, call: string): Promise<void> {
   try {
     await run('sh', ['-c', `git archive ${commit} | tar -x -C ${work}`], root);
     symlinkSync(path.join(root, 'node_modules'), path.join(work, 'node_modules'));
-    const script = `const build = await import('${work}/bootstrap/build.ts'); await build.${call};`;
+    // Releases up to 0.3.0 have the script directly in bootstrap/.
+    const [builder] = globSync(`${work}/bootstrap/{release/,}build.ts`);
+    const script = `const build = await import('${builder}'); await build.${call};`;
     await run(process.execPath, ['--input-type=module', '-e', script], work);
   } finally {
     rmSync(work, { recursive: true, force: true });

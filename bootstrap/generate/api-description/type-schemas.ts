@@ -18,7 +18,7 @@ export interface TypeSchemas {
   readonly named: Readonly<Record<string, Schema>>;
 }
 
-const root = path.resolve(import.meta.dirname, '../..');
+const root = path.resolve(import.meta.dirname, '../../..');
 const from = '#/definitions/';
 
 /** Takes several seconds, because the compiler loads everything that the commands refer to. */

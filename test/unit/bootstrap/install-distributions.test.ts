@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 const installer: string = ['common', 'engine']
   .map((part) =>
-    readFileSync(new URL(`../../../bootstrap/install-${part}.sh`, import.meta.url), 'utf8'),
+    readFileSync(new URL(`../../../bootstrap/install/install-${part}.sh`, import.meta.url), 'utf8'),
   )
   .join('\n');
 

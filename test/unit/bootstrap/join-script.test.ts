@@ -494,7 +494,11 @@ test.each([
 });
 
 test('install.sh is valid for sh, dash and busybox', () => {
-  for (const file of ['install.sh', ...installParts, 'trellis.sh']) {
+  for (const file of [
+    'install.sh',
+    ...installParts.map((one) => `install/${one}`),
+    'release/trellis.sh',
+  ]) {
     const input = readFileSync(path.join(root, 'bootstrap', file));
     for (const [command, ...args] of [
       ['sh', '-n'],

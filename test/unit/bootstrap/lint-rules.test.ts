@@ -17,7 +17,7 @@ const allowed = ["code === 'no-copy';", "path.startsWith('/srv');", "state === '
 function lint(plugin: string, rules: readonly string[], lines: readonly string[]): number[] {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'trellis-lint-'));
   const config = {
-    jsPlugins: [resolve('bootstrap', plugin)],
+    jsPlugins: [resolve('bootstrap/lint', plugin)],
     categories: { correctness: 'off' },
     rules: Object.fromEntries(rules.map((rule) => [rule, 'error'])),
   };

@@ -109,7 +109,7 @@ test('installing PostgreSQL for tests creates no system database, and cleans up 
     withoutCluster(['curl', 'postgresql'], install, settings);
     expect(seen).toEqual([expect.stringContaining('create_main_cluster = false')]);
     expect(readdirSync(settings)).toEqual([]);
-    const script = `import { withoutCluster } from './bootstrap/packages.mjs';
+    const script = `import { withoutCluster } from './bootstrap/checkout/packages.mjs';
       withoutCluster(['postgresql'], () => process.exit(3), ${JSON.stringify(settings)});`;
     const failed = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
       cwd: root,

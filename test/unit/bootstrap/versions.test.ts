@@ -23,7 +23,7 @@ test('the version matches package.json', () => {
 });
 
 test('a build has the commit of a checkout or of a source archive, and none in a plain copy', () => {
-  mkdirSync(path.join(work, 'bootstrap'));
+  mkdirSync(path.join(work, 'bootstrap/release'), { recursive: true });
   writeFileSync(path.join(work, 'bootstrap/release/commit.txt'), '$Format:%H %ct$\n');
   cpSync(path.join(root, '.gitattributes'), path.join(work, '.gitattributes'));
   const commit = sh(`

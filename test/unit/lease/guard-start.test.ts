@@ -14,7 +14,7 @@ test('this Node.js version supports every flag that guards are started with', ()
 });
 
 test('a bundle and a clone start guards with the same flags', () => {
-  const bundle = textOf('trellis.sh');
+  const bundle = textOf('release/trellis.sh');
   const start = bundle.slice(bundle.indexOf('guard)'), bundle.indexOf('guard.mjs'));
   expect(start.match(/--[\w-]+(=\d+)?/g)).toEqual([...guardNodeFlags]);
   const clone = textOf('trellis.mjs');
