@@ -54,20 +54,32 @@ export class Commands {
 
   run(id: number, command: GuardCommand, turn: EventContext, now: Instant): void {
     turn.onInnerReply ??= (inner, reply) => this.#onInner(inner, reply, turn);
-    if (command.kind === 'acquire') this.#acquire(id, command, turn);
-    else if (command.kind === 'exit') this.#exit(id, command.isForced, turn);
-    else if (command.kind === 'force-voters')
-      this.#forceVoters(id, command.voters, command.assertDead, turn, now);
-    else if (command.kind === 'daemon-stopping') {
-      this.#parts.shared.isDaemonDue = false;
-      turn.reply(id, { isOk: true });
-    } else if (command.name !== null) {
-      const agent = this.#parts.agents.get(command.name);
-      if (!agent) return turn.refuse(id, 'LEASE_UNKNOWN', { name: command.name });
-      this.#onLease(id, command, agent.lease, turn);
-      this.#parts.agents.touch(agent);
-    } else if (command.kind === 'park' || command.kind === 'unpark')
-      this.#all(id, command.kind, turn);
+    switch (command.kind) {
+      case 'acquire':
+        return this.#acquire(id, command, turn);
+      case 'exit':
+        return this.#exit(id, command.isForced, turn);
+      case 'force-voters':
+        return this.#forceVoters(id, command.voters, command.assertDead, turn, now);
+      case 'daemon-stopping':
+        this.#parts.shared.isDaemonDue = false;
+        return turn.reply(id, { isOk: true });
+      case 'park':
+      case 'unpark':
+        if (command.name === null) return this.#all(id, command.kind, turn);
+        return this.#runOnLease(id, command.name, command, turn);
+      case 'pause':
+      case 'resume':
+      case 'confirm-copies':
+      case 'switch':
+      case 'release':
+      case 'force-active':
+      case 'prepared':
+      case 'stopped':
+      case 'settled':
+      case 'start-failed':
+        return this.#runOnLease(id, command.name, command, turn);
+    }
   }
 
   nextMs(): number {
@@ -87,7 +99,14 @@ export class Commands {
     }
   }
 
-  #onLease(id: number, command: LeaseCommand, lease: Lease, turn: EventContext): void {
+  #runOnLease(id: number, name: LeaseName, command: LeaseCommand, turn: EventContext): void {
+    const agent = this.#parts.agents.get(name);
+    if (!agent) return turn.refuse(id, 'LEASE_UNKNOWN', { name });
+    this.#dispatch(id, command, agent.lease, turn);
+    this.#parts.agents.touch(agent);
+  }
+
+  #dispatch(id: number, command: LeaseCommand, lease: Lease, turn: EventContext): void {
     const { source, target } = lease.handovers;
     const acknowledge = (isExpected: boolean): void => {
       if (isExpected) turn.reply(id, { isOk: true });
