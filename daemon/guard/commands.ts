@@ -110,7 +110,7 @@ export class Commands {
       return true;
     }
     const reason = isGateName(gate)
-      ? fencing.gateHealth.fault
+      ? fencing.fault
       : `${String(gate)} is not a valid name for a lease's cgroup`;
     if (reason !== null) {
       const details = { host: run.desired?.self ?? '', reason };

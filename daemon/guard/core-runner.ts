@@ -107,7 +107,7 @@ export class CoreRunner {
   async #start(desired: GuardDesired): Promise<void> {
     const { clocks, continuity, durable, effects, fencing, log, table } = this.#parts;
     // The freezer test must finish before any exclusive workload is allowed to run.
-    await fencing.gateHealth.ensure(desired);
+    await fencing.ensureTested(desired);
     const kept = continuity.read(desired);
     for (const lease of kept?.acquired ?? []) table.addAcquired(lease);
     if (kept === null) await continuity.closeLeftovers(desired);

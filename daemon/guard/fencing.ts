@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { hex } from '../../crdt/ids.ts';
 import { reasonOf } from '../errors.ts';
-import type { GuardDesired, GuardNotice, GuardReply } from '../lease/guard-api.ts';
+import type { GuardDesired, GuardNotice, GuardReply, GuardTimer } from '../lease/guard-api.ts';
 import { guardRunFiles } from '../lease/guard-start.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { Log, Random } from '../ports.ts';
@@ -40,12 +40,11 @@ export class Fencing {
   readonly gates: Gates | null;
   readonly dirs: LeaseDirs;
   readonly deadman: Deadman;
-  /** The manager of the nftables rules, or null until some lease has container addresses to filter. */
-  traffic: TrafficGate | null = null;
-  #reportedTrafficFault: string | null = null;
   readonly #parts: FencingParts;
-  readonly watchdog: Watchdog | null;
-  readonly gateHealth: GateHealth;
+  readonly #watchdog: Watchdog | null;
+  readonly #gateHealth: GateHealth;
+  #traffic: TrafficGate | null = null;
+  #reportedTrafficFault: string | null = null;
 
   constructor(parts: FencingParts) {
     this.#parts = parts;
@@ -60,15 +59,30 @@ export class Fencing {
       log,
     });
     const markPath = join(runDir, 'watchdog');
-    this.watchdog = path === null ? null : new Watchdog({ path, markPath, log, openUntilMs });
-    this.gateHealth = new GateHealth({ gates, runDir, bootId, log });
+    this.#watchdog = path === null ? null : new Watchdog({ path, markPath, log, openUntilMs });
+    this.#gateHealth = new GateHealth({ gates, runDir, bootId, log });
+  }
+
+  /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
+  get fault(): string | null {
+    return this.#gateHealth.fault;
+  }
+
+  /** The manager of the nftables rules, or null until some lease has container addresses to filter. */
+  get traffic(): TrafficGate | null {
+    return this.#traffic;
+  }
+
+  /** Returns the state of the hardware watchdog, or null if no lease needs it. */
+  watchdogStatus(): GuardTimer | null {
+    return this.#watchdog?.status() ?? null;
   }
 
   counters(): Record<string, number> {
     return {
-      ...this.gateHealth.times(),
-      trafficFault: (this.traffic?.fault ?? null) === null ? 0 : 1,
-      watchdogPets: this.watchdog?.pets ?? 0,
+      ...this.#gateHealth.times(),
+      trafficFault: (this.#traffic?.fault ?? null) === null ? 0 : 1,
+      watchdogPets: this.#watchdog?.pets ?? 0,
     };
   }
 
@@ -79,7 +93,7 @@ export class Fencing {
   prepare(desired: GuardDesired, core: GuardCore | null): void {
     const { table } = this.#parts;
     for (const { gate } of table.all()) if (gate !== null) this.prepareGate(gate);
-    this.watchdog?.setLeases(desired.leases);
+    this.#watchdog?.setLeases(desired.leases);
     if (core !== null) this.filterTraffic(desired, core);
   }
 
@@ -94,9 +108,9 @@ export class Fencing {
     const wanted = new Map(filtered.map(({ name, traffic }) => [name, traffic]));
     const nowMs = (): number => clocks.now().authorityMs;
     if (wanted.size > 0)
-      this.traffic ??= new TrafficGate({ cluster8, host4: self.slice(0, 4), log, nowMs });
+      this.#traffic ??= new TrafficGate({ cluster8, host4: self.slice(0, 4), log, nowMs });
     const now = clocks.now();
-    this.traffic?.setLeases(wanted, openUntil(core.status(now, 0).leases, now.authorityMs));
+    this.#traffic?.setLeases(wanted, openUntil(core.status(now, 0).leases, now.authorityMs));
   }
 
   /**
@@ -104,7 +118,7 @@ export class Fencing {
    * warning, because freezing the workload is what guarantees exclusivity.
    */
   trafficEvent(): GuardNotice | null {
-    const fault = this.traffic?.fault ?? null;
+    const fault = this.#traffic?.fault ?? null;
     if (fault === this.#reportedTrafficFault) return null;
     this.#reportedTrafficFault = fault;
     return {
@@ -134,13 +148,21 @@ export class Fencing {
    */
   mask(desired: GuardDesired): GuardDesired {
     const { sysrqPath } = this.#parts.settings;
-    return maskUnavailableFences(this.gateHealth.mask(desired), this.watchdog, sysrqPath);
+    return maskUnavailableFences(this.#gateHealth.mask(desired), this.#watchdog, sysrqPath);
+  }
+
+  /**
+   * Tests that this host can freeze a cgroup, unless the test has already passed since boot. Must finish before any
+   * exclusive workload is allowed to run.
+   */
+  ensureTested(desired: GuardDesired): Promise<void> {
+    return this.#gateHealth.ensure(desired);
   }
 
   /** Tests now, at a client's request, that this host can freeze, thaw and kill processes in a cgroup. */
   async test(desired: GuardDesired | null): Promise<GuardReply> {
-    await this.gateHealth.run(desired);
-    const reason = this.gateHealth.fault;
+    await this.#gateHealth.run(desired);
+    const reason = this.#gateHealth.fault;
     const host = desired?.self ?? '';
     return reason === null
       ? { isOk: true }
@@ -152,19 +174,19 @@ export class Fencing {
    * true if either result changed, which may change the leases that this host can acquire.
    */
   async again(desired: GuardDesired | null): Promise<boolean> {
-    const hasWatchdogChanged = this.watchdog?.again() === true;
+    const hasWatchdogChanged = this.#watchdog?.again() === true;
     const { monoMs } = this.#parts.clocks.now();
-    return (await this.gateHealth.again(desired, monoMs)) || hasWatchdogChanged;
+    return (await this.#gateHealth.again(desired, monoMs)) || hasWatchdogChanged;
   }
 
   /** Feeds the hardware watchdog. This is cheap and should be called often. */
   pet(): void {
-    this.watchdog?.pet(this.#parts.clocks.now().authorityMs);
+    this.#watchdog?.pet(this.#parts.clocks.now().authorityMs);
   }
 
   /** Returns a warning if the watchdog will reset the host after this guard exits, or null otherwise. */
   warningAtEnd(): GuardNotice | null {
-    const remainsMs = this.watchdog?.remainsMs ?? null;
+    const remainsMs = this.#watchdog?.remainsMs ?? null;
     if (remainsMs === null) return null;
     const text = `the hardware watchdog on this host cannot be disarmed: it will reset the host unless the guard process restarts within ${remainsMs / 1_000} s`;
     return { kind: 'event', event: 'guard.reset-ahead', severity: 'warn', name: null, text };
@@ -176,7 +198,7 @@ export class Fencing {
    */
   close(): void {
     this.deadman.close();
-    this.watchdog?.close();
-    this.traffic?.close();
+    this.#watchdog?.close();
+    this.#traffic?.close();
   }
 }

@@ -297,22 +297,22 @@ export class Guard {
   }
 
   async #testGate(answer: (reply: GuardReply) => void): Promise<void> {
-    const before = this.#fencing.gateHealth.fault;
+    const before = this.#fencing.fault;
     answer(await this.#fencing.test(this.#run.desired));
-    if (this.#fencing.gateHealth.fault !== before) this.#run.follow();
+    if (this.#fencing.fault !== before) this.#run.follow();
     this.#clients.statusChanged();
   }
 
   #status(): GuardStatus {
     const core = this.#run.status();
-    const timer = this.#fencing.watchdog?.status() ?? null;
+    const timer = this.#fencing.watchdogStatus();
     return {
       ...core,
       leases: this.#autoPark.mark(core.leases),
       pid: process.pid,
       version,
       leasePort: this.#mesh.port,
-      gateFault: this.#fencing.gateHealth.fault,
+      gateFault: this.#fencing.fault,
       ...(timer === null ? {} : { timer }),
       ...(this.#durable.isFailing && { isLogFailing: true }),
       counters: {
