@@ -312,7 +312,7 @@ export class PeerNetwork implements Network {
 
   /** Sets the single handler for incoming calls. If it throws, the error's code and details are sent to the caller. */
   onCall(handle: CallHandler): void {
-    this.#rpc.callHandler = handle;
+    this.#rpc.onCall(handle);
   }
 
   /** Opens a bidirectional message stream to a node. Throws HOST_UNREACHABLE. */
@@ -328,7 +328,7 @@ export class PeerNetwork implements Network {
    * aborted if it throws.
    */
   onStream(handle: StreamHandler, purpose: StreamPurpose = 'calls'): void {
-    this.#rpc.streamHandlers.set(purpose, handle);
+    this.#rpc.onStream(handle, purpose);
   }
 
   async #createLibp2p(): Promise<Libp2p> {

@@ -81,11 +81,19 @@ export interface RpcOptions {
 
 export class Rpc {
   readonly #options: RpcOptions;
-  callHandler: CallHandler | null = null;
-  readonly streamHandlers = new Map<StreamPurpose, StreamHandler>();
+  #callHandler: CallHandler | null = null;
+  readonly #streamHandlers = new Map<StreamPurpose, StreamHandler>();
 
   constructor(options: RpcOptions) {
     this.#options = options;
+  }
+
+  onCall(handle: CallHandler): void {
+    this.#callHandler = handle;
+  }
+
+  onStream(handle: StreamHandler, purpose: StreamPurpose): void {
+    this.#streamHandlers.set(purpose, handle);
   }
 
   async call(node: NodeId, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
@@ -106,8 +114,12 @@ export class Rpc {
       stream.abort(new Error('call aborted'));
       if (options.signal?.aborted === true) throw options.signal.reason;
       if (!limit.aborted) throw bulk.unreachable(node, error);
-      const [what, seconds] = [`a call to host ${node}`, timeoutMs / 1_000];
-      throw new ClusterError('TIMED_OUT', { what, seconds, todo: 'try again' }, error);
+      const details = {
+        what: `a call to host ${node}`,
+        seconds: timeoutMs / 1_000,
+        todo: 'try again',
+      };
+      throw new ClusterError('TIMED_OUT', details, error);
     }
   }
 
@@ -139,7 +151,7 @@ export class Rpc {
   /** Handles one incoming message stream. Never throws. */
   async serveStream(from: NodeId, stream: Stream, purpose: StreamPurpose): Promise<void> {
     const messages = this.#messageStream(from, stream, purpose);
-    const handle = this.streamHandlers.get(purpose);
+    const handle = this.#streamHandlers.get(purpose);
     if (handle === undefined) return messages.abort('no handler');
     try {
       await handle(from, messages);
@@ -184,8 +196,8 @@ export class Rpc {
 
   async #handleCall(from: NodeId, request: Uint8Array, ended: AbortSignal): Promise<Uint8Array> {
     try {
-      if (this.callHandler === null) throw new ClusterError('DAEMON_STARTING');
-      return tagged(0, await this.callHandler(from, request, ended));
+      if (this.#callHandler === null) throw new ClusterError('DAEMON_STARTING');
+      return tagged(0, await this.#callHandler(from, request, ended));
     } catch (error) {
       const { code, details } = asClusterError(error);
       if (code === 'INTERNAL') this.#options.log.error('net.call-failed', { from, error });
