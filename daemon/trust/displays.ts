@@ -122,8 +122,14 @@ export class Displays {
     return this.#all;
   }
 
-  #save(displays: readonly ActiveDisplay[]): void {
-    const rows = displays.map(({ end: _end, ...stored }) => stored);
+  #save(displays: readonly StoredDisplay[]): void {
+    const rows = displays.map(({ name, hash, operator, sinceWallMs, isForMetrics }) => ({
+      name,
+      hash,
+      operator,
+      sinceWallMs,
+      isForMetrics,
+    }));
     writeSecretFile(this.#path, `${JSON.stringify({ v: 1, displays: rows })}\n`);
   }
 }
