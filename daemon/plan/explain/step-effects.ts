@@ -20,80 +20,108 @@ interface StepContext {
 }
 
 /**
- * An instance and the host it runs on before the plan is applied: its lease holder if it has one, or else its host in
- * the previous plan.
+ * An instance before the plan is applied. `host` is the holder of its lease if there is one, or else its host in the
+ * previous plan.
  */
-interface Placed extends PlacedInstance {
+interface CurrentInstance extends PlacedInstance {
   /** The display name of the instance's lease, or null if the plan decides where it runs. */
-  readonly lease: string | null;
-  /** Whether the instance has a lease that no host holds. */
-  readonly isNowhere: boolean;
+  readonly leaseTitle: string | null;
+  /** Whether the instance has a lease that no host holds, and so is not running anywhere. */
+  readonly isLeaseVacant: boolean;
 }
 
-/** Extends `steps`, the differences between the two plans, with their indirect effects. */
+/** What will happen to an instance when the plan is applied. */
+type Prediction = InstanceAction<CurrentInstance>;
+
+/** The value of `PlanStep.host` in the API when a lease decides the target host later. */
+const hostChosenByLease = '';
+
+/**
+ * Extends `steps`, the differences between the two plans, with their indirect effects. An existing `update` step gets
+ * the predicted effect, and an instance that has no step gets one if it will be interrupted.
+ */
 export function completeSteps(
   steps: readonly PlanStep[],
-  around: StepContext,
+  context: StepContext,
 ): readonly PlanStep[] {
-  const judged = new Map(
-    [...around.judge.verdicts(placedBefore(around)).values()]
-      .flat()
-      .map((one) => [keyOf(one.instance), one] as const),
-  );
-  // Include the previous plan's hosts, because a lease holder may be missing from the new plan.
-  const hosts = [...(around.before?.inputs.hosts ?? []), ...around.after.inputs.hosts];
-  const names = new Map(hosts.map(({ id, name }) => [id, name]));
-  const known = new Set(steps.flatMap((step) => (step.object === undefined ? [keyOf(step)] : [])));
-  const others = [...judged.values()].flatMap((one) =>
-    known.has(keyOf(one.instance)) ? [] : (stepOf(one, names) ?? []),
-  );
-  const noticed = steps.map((step) => {
-    const one = step.object === undefined ? judged.get(keyOf(step)) : undefined;
-    return step.kind === 'update' && one !== undefined ? withEffect(step, one) : step;
+  const predictions = predictionsByInstance(context);
+  const existingSteps = steps.map((step) => {
+    if (!isInstanceStep(step) || step.kind !== 'update') return step;
+    const prediction = predictions.get(keyOf(step));
+    return prediction === undefined ? step : withPredictedEffect(step, prediction);
   });
-  return [...noticed, ...others].toSorted(compareSteps);
+
+  const instancesWithStep = new Set(steps.filter(isInstanceStep).map(keyOf));
+  const hostNames = hostNamesById(context);
+  const addedSteps = [...predictions.values()]
+    .filter(({ instance }) => !instancesWithStep.has(keyOf(instance)))
+    .map((prediction) => interruptionStep(prediction, hostNames))
+    .filter((step) => step !== null);
+
+  return [...existingSteps, ...addedSteps].toSorted(compareSteps);
 }
 
-function placedBefore({ before, holderOf, judge }: StepContext): readonly Placed[] {
+/** Whether a step concerns an instance of a service, as opposed to storage. */
+function isInstanceStep(step: PlanStep): boolean {
+  return step.object === undefined;
+}
+
+/** Returns the predictions by `keyOf(instance)`. */
+function predictionsByInstance(context: StepContext): ReadonlyMap<string, Prediction> {
+  const byService = context.judge.verdicts(currentInstances(context));
+  const predictions = [...byService.values()].flat();
+  return new Map(predictions.map((prediction) => [keyOf(prediction.instance), prediction]));
+}
+
+/** Includes the previous plan's hosts, because a lease holder may be missing from the new plan. */
+function hostNamesById({ before, after }: StepContext): ReadonlyMap<HostId, string> {
+  const hosts = [...(before?.inputs.hosts ?? []), ...after.inputs.hosts];
+  return new Map(hosts.map(({ id, name }) => [id, name]));
+}
+
+/** Lists the instances of the enabled services that the new plan may affect. */
+function currentInstances({ before, holderOf, judge }: StepContext): readonly CurrentInstance[] {
   if (before === null) return [];
   const { inputs, plan } = before;
-  const enabled = new Set(
+  const affectedServices = new Set(
     inputs.services
       .filter(({ name, isEnabled }) => isEnabled && judge.concerns(name))
       .map(({ id }) => id),
   );
   return plan.placements
-    .filter(({ service }) => enabled.has(service))
-    .map(({ service, serviceName, slot, host }) => {
+    .filter(({ service }) => affectedServices.has(service))
+    .map(({ service, serviceName, slot, host: plannedHost }) => {
       const subject = leaseSubjectOf(service, inputs);
-      const holder = subject === null ? host : holderOf(subject.lease);
+      const runningOn = subject === null ? plannedHost : holderOf(subject.lease);
       return {
         service: serviceName,
         slot,
-        host: holder ?? host,
-        lease: subject?.title ?? null,
-        isNowhere: holder === null,
+        host: runningOn ?? plannedHost,
+        leaseTitle: subject?.title ?? null,
+        isLeaseVacant: runningOn === null,
       };
     });
 }
 
-function withEffect(step: PlanStep, { action, instance }: InstanceAction<Placed>): PlanStep {
+/** Shows an `update` step as a move if the instance's lease is handed over, or as a recreation unless it stays. */
+function withPredictedEffect(step: PlanStep, { action, instance }: Prediction): PlanStep {
   if (action === 'stays') return step;
-  if (action !== 'handed-over' || instance.isNowhere) return { ...step, effect: 'anew' };
-  return { ...step, kind: 'move', effect: 'move', from: step.host, host: '' };
+  if (action === 'handed-over' && !instance.isLeaseVacant)
+    return { ...step, kind: 'move', effect: 'move', from: step.host, host: hostChosenByLease };
+  return { ...step, effect: 'anew' };
 }
 
-/** Returns the step to display for an instance, or null if it keeps running unchanged. */
-function stepOf(
-  { action, why: reason, instance }: InstanceAction<Placed>,
-  names: ReadonlyMap<HostId, string>,
+/** Returns the step for a running instance that will be recreated or handed over, or null for any other instance. */
+function interruptionStep(
+  { action, why: reason, instance }: Prediction,
+  hostNames: ReadonlyMap<HostId, string>,
 ): PlanStep | null {
-  const { service, slot, lease, isNowhere } = instance;
-  const host = names.get(instance.host);
-  if (host === undefined || isNowhere) return null;
-  const base = { service, slot, ...(lease === null ? {} : { lease }), reason };
-  if (action === 'recreated') return { ...base, kind: 'update', effect: 'anew', host };
-  return action === 'handed-over'
-    ? { ...base, kind: 'move', effect: 'move', from: host, host: '' }
-    : null;
+  const { service, slot, leaseTitle, isLeaseVacant } = instance;
+  const hostName = hostNames.get(instance.host);
+  if (hostName === undefined || isLeaseVacant) return null;
+  const common = { service, slot, ...(leaseTitle !== null && { lease: leaseTitle }), reason };
+  if (action === 'recreated') return { ...common, kind: 'update', effect: 'anew', host: hostName };
+  if (action === 'handed-over')
+    return { ...common, kind: 'move', effect: 'move', from: hostName, host: hostChosenByLease };
+  return null;
 }
