@@ -164,7 +164,8 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const errors = new FileErrors(input.fileName);
   const texts = [input, ...(input.more ?? [])];
   const vault = projectSecrets(texts, input.secrets, errors);
-  const loading = loadingOf(input, errors, vault?.withStored(input.variables) ?? input.variables);
+  const variables = vault?.markStoredVariables(input.variables) ?? input.variables;
+  const loading = loadingOf(input, errors, variables);
   const tree = loadFiles(texts, loading);
   const unset = [...loading.warnings];
   if (tree === null) return { errors: errors.sorted(), unset };
@@ -203,7 +204,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
     ok: {
       name,
       text,
-      secrets: { values: secrets, matched: vault?.matched ?? new Set() },
+      secrets: { values: secrets, matched: vault?.choices.matched ?? new Set() },
       warnings: masked(loading.warnings, vault),
       services: composeServices(project, named),
       mounts: withSharedDirectories(project, named),
@@ -252,7 +253,7 @@ function readServices(
   extension: FileNode | undefined,
 ): { readonly read: readonly Named[]; readonly sites: unknown } {
   const { active } = project;
-  project.vault?.begin(project.name, project.secrets);
+  project.vault?.setProject(project.name, project.secrets);
   const single = active.map((entry) => readService(project, entry));
   const all = new Map(single.map(({ name, fields }) => [name, fields]));
   const read = single.map(({ name, fields, service }): readonly Named[] =>
@@ -277,7 +278,8 @@ function masked<T extends { readonly message: string }>(
   all: readonly T[],
   vault: Project['vault'],
 ): readonly T[] {
-  return vault === null ? all : all.map((one) => ({ ...one, message: vault.mask(one.message) }));
+  if (vault === null) return all;
+  return all.map((one) => ({ ...one, message: vault.variables.mask(one.message) }));
 }
 
 /** Adds the validation errors of the generated file, except those on a line that already has an error. */

@@ -49,8 +49,8 @@ export function loadMarked(
   vault: ProjectSecrets,
 ): MarkedFiles {
   const loading: Loading = {
-    ...loadingOf(real, new FileErrors(''), vault.markAll(real.variables)),
-    mark: (variables) => vault.mark(variables),
+    ...loadingOf(real, new FileErrors(''), vault.variables.markWithDerived(real.variables)),
+    mark: (variables) => vault.variables.mark(variables),
   };
   const tree = loadFiles(texts, loading) ?? undefined;
   const section = entryOf(tree, 'configs');

@@ -34,14 +34,17 @@ export function secretMountOf(service: ServiceReading, wanted: WantedFile): Secr
   if (declared.external !== undefined)
     return section === 'secrets' ? externalMount(service, vault, wanted, declared.external) : null;
   const own = section === 'secrets' ? name : `configs.${name}`;
-  const choice = vault.choice(own, name);
-  const secret = vault.nameOf(`${section} ${name}`, own);
+  vault.choices.recordNames([own, name]);
+  const choice = vault.choices.choiceFor([own, name]);
+  const secret = vault.names.assign(`${section} ${name}`, own);
   const text = 'text' in declared.from ? declared.from.text : '';
   const variable = vault.markers.get(text)?.name;
   const stored = `${service.project.name}.${variable}`;
   const mayKeep = vault.isStored(secret) && vault.options.protectsStored !== true;
-  if (variable !== undefined && vault.isStored(stored) && (!mayKeep || stored === secret))
-    return externalMount(service, vault, wanted, vault.keep(stored));
+  if (variable !== undefined && vault.isStored(stored) && (!mayKeep || stored === secret)) {
+    vault.keep(stored);
+    return externalMount(service, vault, wanted, stored);
+  }
   if (vault.markers.areIn(text)) reportUnfilled(service, wanted, mayKeep);
   const isLikely = section === 'secrets' || markedConfigs.has(name) || vault.isStored(secret);
   const contents = isLikely || choice === 'secret' ? contentsOf(service, declared, secret) : null;
@@ -62,7 +65,7 @@ export function secretMountOf(service: ServiceReading, wanted: WantedFile): Secr
     service.warn(
       at,
       section,
-      `${words}; it is uploaded as a file that every host can read${vault.plainHint(name)}`,
+      vault.withPlainHint(`${words}; it is uploaded as a file that every host can read`, name),
     );
   return null;
 }

@@ -10,7 +10,8 @@ import { ServiceReading, type DesiredFields, type Named, type Project } from '..
 import { warnAt } from '../warnings.ts';
 import { isDistinctive, isHarmlessValue, isSecretName, replacePasswords } from './guess.ts';
 import type { MarkedFiles } from './marked-files.ts';
-import { isStorable, type ProjectSecrets } from './project-secrets.ts';
+import type { ProjectSecrets } from './project-secrets.ts';
+import { isStorable } from './secret-variables.ts';
 import { secretsIn } from './uses.ts';
 import type { Service } from '../../objects.ts';
 
@@ -72,20 +73,23 @@ function markTexts(project: Project, { key, at }: MapEntry, real: Texts, marked:
   const hide = (name: string, text: string): string => {
     const value = markers.resolve(text);
     if (isStorable(value)) return value === '' ? '' : markers.add(`${key}.${name}`, value);
-    const words = `services.${key}: ${name} cannot be stored as a secret, because it is not text of at most ${secretBytesMax >> 10} kB; every host can read it${vault.plainHint(name)}`;
-    warnAt(project.warnings, at, `services.${key}`, words);
+    const words = `services.${key}: ${name} cannot be stored as a secret, because it is not text of at most ${secretBytesMax >> 10} kB; every host can read it`;
+    warnAt(project.warnings, at, `services.${key}`, vault.withPlainHint(words, name));
     return text;
   };
   const markText = (name: string, text: string, candidates: readonly string[]): string => {
-    const choice = vault.choice(`${key}.${name}`, name);
+    const names = [`${key}.${name}`, name];
+    vault.choices.recordNames(names);
+    const choice = vault.choices.choiceFor(names);
     const found = candidates.find((one) => markers.resolve(one) === text);
     // There is no match if, for example, a command was split at a space in a password.
     if (found === undefined) return hide(name, text);
     if (markers.get(found) !== undefined || choice === 'plain') return found;
-    const isLikely = isSecretName(name) && !isHarmlessValue(text) && !vault.isPlainValue(text);
+    const isLikely =
+      isSecretName(name) && !isHarmlessValue(text) && !vault.variables.isPlainValue(text);
     if (choice === 'secret' || (isLikely && !found.includes('{{secret.'))) return hide(name, found);
     return replacePasswords(found, (password) =>
-      markers.get(password) !== undefined || vault.isPlainValue(password)
+      markers.get(password) !== undefined || vault.variables.isPlainValue(password)
         ? password
         : hide(name, password),
     );
@@ -116,7 +120,8 @@ function renderer(vault: ProjectSecrets, all: readonly Texts[]): Render {
     .filter(({ value }) => isDistinctive(value))
     .toSorted((a, b) => b.value.length - a.value.length);
   return (text, path, name, escape = literal) => {
-    const copied = vault.choice(path, name) === 'plain' ? [] : values;
+    vault.choices.recordNames([path, name]);
+    const copied = vault.choices.choiceFor([path, name]) === 'plain' ? [] : values;
     const whole = copied.reduce((now, { marker, value }) => now.replaceAll(value, marker), text);
     return markers.replace(whole, (_, marker) => `{{secret.${vault.declare(marker)}}}`, escape);
   };
