@@ -25,7 +25,9 @@ export class AccessTokens {
   readonly #clock: Clock;
 
   constructor(roster: RosterAccess, logins: Logins, clock: Clock) {
-    [this.#roster, this.#logins, this.#clock] = [roster, logins, clock];
+    this.#roster = roster;
+    this.#logins = logins;
+    this.#clock = clock;
   }
 
   /** Throws TOKEN_REFUSED. */
@@ -34,13 +36,15 @@ export class AccessTokens {
     if (record.group !== undefined)
       refuse('it belongs to a group, whose members log in through the issuer');
     const key = hex(operatorKeys.publicKey);
-    const [nowWallMs, { name: operator, expiresAt = Infinity }] = [this.#clock.wallMs(), record];
+    const nowWallMs = this.#clock.wallMs();
+    const { name: operator, expiresAt = Infinity } = record;
     if (expiresAt <= nowWallMs)
       refuse(`${operator} expired at ${new Date(expiresAt).toISOString()}`);
     this.onUse(key);
     const known = this.#logins.sessions.get(this.#sessions.get(key) ?? ('' as SessionId));
     if (known && known.expiresAtWallMs >= Math.min(expiresAt, nowWallMs + renewMs)) return known;
-    const [clusterId, forMs] = [record.clusterId as ClusterId, expiresAt - nowWallMs];
+    const clusterId = record.clusterId as ClusterId;
+    const forMs = expiresAt - nowWallMs;
     const login = createLogin({ clusterId, operator, operatorKeys, nowWallMs, forMs });
     const session = this.#logins.begin(login, false);
     this.#sessions.set(key, session.id);

@@ -57,10 +57,10 @@ export function totpCode(secret: Uint8Array, wallMs: number): string {
 
 /** Ignores case, spaces and dashes. */
 function isSameCode(typed: string, code: string): boolean {
-  const [a, b] = [typed, code].map((text) =>
-    Buffer.from(canonical(text.normalize('NFKC')) ?? ''),
-  ) as [Buffer, Buffer];
-  return a.length === b.length && timingSafeEqual(a, b);
+  const toBytes = (text: string): Buffer => Buffer.from(canonical(text.normalize('NFKC')) ?? '');
+  const typedBytes = toBytes(typed);
+  const codeBytes = toBytes(code);
+  return typedBytes.length === codeBytes.length && timingSafeEqual(typedBytes, codeBytes);
 }
 
 /** Returns the time step of a valid code. The clock of the device may be off by one step. */

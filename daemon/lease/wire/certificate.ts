@@ -48,7 +48,8 @@ export function readLeaseCertificate(
   if (!isHex(clusterId, 32) || !isHex(host, 32) || !isHex(node, 64)) return null;
   if (!isHex(leaseKey, 64) || !isHex(sig, 128)) return null;
   const certificate = { v, clusterId, host, node, leaseKey, sig } as LeaseCertificate;
-  const [publicKey, signature] = [unhex(node), unhex(sig)];
+  const publicKey = unhex(node);
+  const signature = unhex(sig);
   if (publicKey === null || signature === null) return null;
   return crypto.verify(publicKey, certifiedBytes(certificate), signature) ? certificate : null;
 }
