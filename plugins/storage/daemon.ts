@@ -26,7 +26,8 @@ function plannedImages(node: NodeApi, storage: string): PlannedImages {
   if (inputs === undefined) return { images: new Map(), label: '' };
   const services = servicesAffecting(storage, inputs);
   const latest = Math.max(0, ...services.map((one) => rolloutOf(one, inputs)?.number ?? 0));
-  const [deployment, open] = [lastApplied(node, storage), openDeployment(node, storage)];
+  const deployment = lastApplied(node, storage);
+  const open = openDeployment(node, storage);
   const revisions = services.map((one) => revisionOf(withoutRestarts(one), null, sha256));
   return {
     images: new Map([

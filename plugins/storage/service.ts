@@ -132,7 +132,8 @@ export function usersOf(node: NodeApi, { name }: Storage): readonly string[] {
 export function awaitingStorage(node: NodeApi, name: string, role: string): StorageSpec {
   // Hosts keep the usage counter of a removed storage at this path. A lower number would activate its old files.
   const use = Math.max(0, ...rememberedNumbers(node, 'uses').values()) + 1;
-  const [path, begin] = [`${projectsDir}/${name}`, { ...awaitingRestore, use }];
+  const path = `${projectsDir}/${name}`;
+  const begin = { ...awaitingRestore, use };
   return { name, source: commandSource, role, path, driver: 'local', isExclusive: true, begin };
 }
 

@@ -22,7 +22,8 @@ export async function inspectCopy({
   from,
   to,
 }: CopyPaths): Promise<{ readonly fileBytes: number | null; readonly isTaken: boolean }> {
-  const [source, target] = [await statWithin(root, from), await statWithin(root, to)];
+  const source = await statWithin(root, from);
+  const target = await statWithin(root, to);
   if (source === null) throw new Error(`${from} does not exist in ${root}`);
   if (target !== null && target.isFile() !== source.isFile())
     throw new Error(`one of ${from} and ${to} is a file, and the other is a directory`);
@@ -53,7 +54,8 @@ export async function copyWithin(
   control: CopyControl,
 ): Promise<string | undefined> {
   const { root, from, to } = paths;
-  const [staging, target] = [join(root, stagingName), join(root, to)];
+  const staging = join(root, stagingName);
+  const target = join(root, to);
   const copy = join(staging, 'data');
   let kept: string | undefined;
   await rm(staging, { recursive: true, force: true });

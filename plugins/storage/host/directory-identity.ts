@@ -67,7 +67,8 @@ export class DirectoryIdentity {
    * replicated. Rejects with a CopyError while that is uncertain.
    */
   async look(): Promise<void> {
-    const [path, mounted] = [this.#path, this.#ignoresMounted ? [] : this.#mounted];
+    const path = this.#path;
+    const mounted = this.#ignoresMounted ? [] : this.#mounted;
     const { roots: before = {} } = this.#parts.status.state;
     // Ignore directories that no container mounts anymore, because they may be deleted.
     const known = Object.fromEntries(

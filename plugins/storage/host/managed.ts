@@ -210,7 +210,8 @@ export class ManagedStorage {
   }
 
   async #promote(epoch: number): Promise<void> {
-    const [status, methods] = [this.#status, this.#methods];
+    const status = this.#status;
+    const methods = this.#methods;
     if (this.startsEmpty) {
       status.state = await this.#layout.settle(status.state);
       return await promoteWith(this.#parts, methods, epoch, null);

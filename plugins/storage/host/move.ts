@@ -64,7 +64,8 @@ export async function planMove(
     throw new Error(`${target} already exists; name a new directory`);
   if ((await Subvolumes.find(target)) !== null)
     throw new Error(`${target} still has the snapshots of a removed storage`);
-  const [from, to] = [new Layout(source.path, id), new Layout(target, id)];
+  const from = new Layout(source.path, id);
+  const to = new Layout(target, id);
   return { id, link, from, to, disk: parent.disk };
 }
 
@@ -87,7 +88,9 @@ export class Mover {
     options: MoveOptions,
     { whileStopped, whileClosed }: Record<'whileStopped' | 'whileClosed', Section>,
   ): Promise<MovedFiles> {
-    const [from, to, copy] = [move.from.path, move.to.path, move.to.restored];
+    const from = move.from.path;
+    const to = move.to.path;
+    const copy = move.to.restored;
     if (options.dryRun) return { from, to };
     if (this.#isMoving) throw new Error('another move is in progress on this host');
     this.#isMoving = true;

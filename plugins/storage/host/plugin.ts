@@ -126,7 +126,8 @@ class Storage implements RunningStorage {
     void this.#serialized(() => this.#scanLeftovers());
     const { timers } = this.#context;
     const serve = copyRequestHandler(timers, (id) => {
-      const [desired, managed] = [this.#desired.get(id), this.#managed.get(id)];
+      const desired = this.#desired.get(id);
+      const managed = this.#managed.get(id);
       return desired === undefined || managed === undefined ? null : { desired, managed };
     });
     this.#ports.serve(async (from, stream) => {

@@ -5,8 +5,10 @@ import { findProgram } from '../../shared/find-program.ts';
 import { checkVersion } from '../../shared/installation.ts';
 import { toolMissing } from '../../shared/tools.ts';
 
-/** The exit codes that a shell reports for a missing and for a killed program. */
-export const [missingExit, killedExit] = [127, 137];
+/** The exit code that a shell reports for a missing program. */
+export const missingExit = 127;
+/** The exit code that a shell reports for a killed program. */
+export const killedExit = 137;
 
 /** Keeps the daemon's variables and locale from changing what a program does or prints. */
 export function plainEnv(): Record<string, string> {

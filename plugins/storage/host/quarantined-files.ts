@@ -39,7 +39,8 @@ export async function* readFileIn(root: string, path: string): AsyncIterable<Buf
 /** Yields a tar archive of a directory's contents, or of a single other entry. */
 export async function* archiveIn(root: string, path: string): AsyncIterable<Buffer> {
   const { full, stats } = await resolveInside(root, path);
-  const [from, member] = stats.isDirectory() ? [full, '.'] : [dirname(full), `./${basename(full)}`];
+  const from = stats.isDirectory() ? full : dirname(full);
+  const member = stats.isDirectory() ? '.' : `./${basename(full)}`;
   const options = ['--create', '--sparse', '--numeric-owner', '--no-unquote', '--file=-'];
   const { child: tar, ended } = startProgram('tar', [...options, member], { cwd: from });
   try {

@@ -120,7 +120,8 @@ export function recreated(state: StorageState, heardVersion: number, roots: Root
 export function promoted(state: StorageState, epoch: number): Omit<StorageState, 'role' | 'boot'> {
   const { v, id, role, inherited } = state;
   // A host that has no data starts without any ancestor versions, even if it had a replica earlier.
-  const [from, past] = role === 'none' ? [nothing, []] : [versionOf(state), ancestorsOf(state)];
+  const from = role === 'none' ? nothing : versionOf(state);
+  const past = role === 'none' ? [] : ancestorsOf(state);
   return {
     v,
     id,

@@ -96,7 +96,8 @@ function heldAgoMs({ leases, member }: HostContext, storage: ObjectId): number |
 }
 
 function copySetPorts(context: HostContext): Pick<StoragePorts, 'confirmCopies' | 'hasLastWrite'> {
-  const [{ node }, guard] = [context.member, context.leases.link];
+  const { node } = context.member;
+  const guard = context.leases.link;
   const { signal } = new AbortController();
   const leaseOf = (id: ObjectId): string => storageLease(node.env, id);
   const hasSets = (): boolean => (node.envView().needs ?? firstLevel) >= copySetsLevel;

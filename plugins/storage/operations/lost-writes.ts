@@ -81,7 +81,8 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
     (one) => quarantinedOn(one) !== undefined || isUnreconciledPrimary(one, failover),
   );
   if (previous === undefined) return null;
-  const [host, quarantine] = [previous.host.name, quarantinedOn(previous)];
+  const host = previous.host.name;
+  const quarantine = quarantinedOn(previous);
   const { atMs, dataAtMs, missingMs } = failover;
   const data = dataAtMs === null ? 'a replica of unknown age' : `data from ${utcSecond(dataAtMs)}`;
   const writes = amountOf(missingMs);

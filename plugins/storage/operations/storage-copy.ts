@@ -27,9 +27,11 @@ const checkEveryMs = 100;
 export function copyOperation(tools: HostTools): Operation {
   const busy = new Set<string>();
   return handle(commands['storage copy'], async (context, given): Promise<StorageCopyAnswer> => {
-    const [node, { name, dryRun }] = [nodeOf(context, given), given];
+    const node = nodeOf(context, given);
+    const { name, dryRun } = given;
     const storage = findStorage(node, name);
-    const [from, to] = [relativePath(given.from), relativePath(given.to)];
+    const from = relativePath(given.from);
+    const to = relativePath(given.to);
     if (from === to) throw invalid('FROM and TO are the same path');
     if (from.startsWith(stagingName) || `/${to}`.includes('/.trellis'))
       throw invalid('names that start with .trellis are reserved');
@@ -109,7 +111,9 @@ async function copyHere(
   storage: Storage,
   paths: CopyPaths,
 ): Promise<string | undefined> {
-  const [node, { timers, clock }, changed] = [nodeOf(context), context, new AbortController()];
+  const node = nodeOf(context);
+  const { timers, clock } = context;
+  const changed = new AbortController();
   const check = (): void => {
     try {
       assertUnmounted(node, storage, [paths.from, paths.to]);

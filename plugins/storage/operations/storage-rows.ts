@@ -156,7 +156,8 @@ function asidesOf(
 ): readonly AsideRow[] {
   return (storageFactOf(node, host)?.asides ?? []).filter(isWanted).map((quarantined) => {
     const { name, bytes, atMs } = quarantined;
-    const [path, reason] = [directoryOf(quarantined), quarantineReason(name)];
+    const path = directoryOf(quarantined);
+    const reason = quarantineReason(name);
     return { name, bytes, at: isoOf(atMs), path, reason };
   });
 }

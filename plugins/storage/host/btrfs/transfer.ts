@@ -46,7 +46,8 @@ export async function sendSnapshot(
       bytes += chunk.length;
       if (bytes < messageBytes) continue;
       await stream.send(bytesPart(...chunks));
-      [chunks, bytes] = [[], 0];
+      chunks = [];
+      bytes = 0;
     }
     await stream.send(bytesPart(...chunks));
   };

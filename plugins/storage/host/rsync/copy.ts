@@ -129,7 +129,8 @@ async function runTransfer(
   ended: Promise<number>,
   options: Parameters<typeof pull>[0],
 ): Promise<CopyEnd> {
-  const [incoming, outgoing] = [child.stdio[relayIn], child.stdio[relayOut]] as [Duplex, Duplex];
+  const incoming = child.stdio[relayIn] as Duplex;
+  const outgoing = child.stdio[relayOut] as Duplex;
   const chunks = outgoing[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
   const { args, rest } = await readArgs(chunks);
   const stream = await options.open();

@@ -219,7 +219,8 @@ export class RsyncReplicator implements Replicator {
         status.state = await layout.writtenBack(status.state);
       });
     } catch (error) {
-      const [storage, reason] = [status.desired.name, reasonOf(error)];
+      const storage = status.desired.name;
+      const reason = reasonOf(error);
       context.log.warn('storage.not-written-back', { storage, reason });
     }
   }

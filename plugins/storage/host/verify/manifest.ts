@@ -106,7 +106,8 @@ async function runAtLowPriority(
     for await (const chunk of child.stdout) await sink(chunk as Buffer);
     const { code, stderr } = await ended;
     signal.throwIfAborted();
-    const [exit, errors] = [code ?? killedExit, stderr.slice(0, errorCharsMax)];
+    const exit = code ?? killedExit;
+    const errors = stderr.slice(0, errorCharsMax);
     return { exit, why: errors.trim().replaceAll('\n', '; ') || `exit code ${exit}` };
   } finally {
     kill();

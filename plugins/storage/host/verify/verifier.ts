@@ -134,7 +134,8 @@ export class Verifier {
       else await this.#check({ signal, onProgress: () => undefined });
     } catch (error) {
       if (signal.aborted) return;
-      const [failures, reason] = [(this.#record?.failures ?? 0) + 1, reasonOf(error)];
+      const failures = (this.#record?.failures ?? 0) + 1;
+      const reason = reasonOf(error);
       context.log.warn('storage.not-verified', { storage: status.desired.name, reason });
       if (failures < quietFailuresMax) await this.#save({ failures }, hourMs);
       else await this.#save({ failures, problem: reason }, firstDelayMs);
