@@ -17,40 +17,44 @@ import { storageTopic, type ReportedQuarantine } from '../../../crdt/facts/stora
 
 /** Lists the configured storage by name, followed by the remains of removed storage by path. */
 export function storageRows(world: LeaseWorld): StorageRow[] {
-  const wanted = [...world.view.storage.values()].toSorted((a, b) => compareText(a.name, b.name));
-  const ids = new Set<string>(wanted.map(({ id }) => id));
-  const facts = hostsOf(world).map((host) => storageFactOf(world.node, host));
-  const asides = facts.flatMap((fact) => fact?.asides ?? []);
-  const paths = new Set(wanted.map(({ path }) => path));
-  const files = facts.flatMap((fact) => fact?.left ?? []).filter(({ path }) => !paths.has(path));
-  const others = [...asides, ...files]
-    .filter(({ storage }) => !ids.has(storage))
-    .map(({ path }) => path);
-  const left = [...new Set(others)].toSorted(compareText);
+  const configured = [...world.view.storage.values()].toSorted((a, b) =>
+    compareText(a.name, b.name),
+  );
+  const removedPaths = pathsOfRemovedStorage(world, configured);
   return [
-    ...wanted.map((storage) => storageRow(world, storage)),
-    ...left.map((path) => leftRow(world, path)),
+    ...configured.map((storage) => storageRow(world, storage)),
+    ...removedPaths.map((path) => removedStorageRow(world, path)),
   ];
+}
+
+/** Lists the paths at which some host still has files or quarantined data of storage that is no longer configured. */
+function pathsOfRemovedStorage(world: LeaseWorld, configured: readonly Storage[]): string[] {
+  const configuredIds = new Set<string>(configured.map(({ id }) => id));
+  const configuredPaths = new Set(configured.map(({ path }) => path));
+  const facts = sortedHosts(world).map((host) => storageFactOf(world.node, host));
+  const quarantined = facts.flatMap((fact) => fact?.asides ?? []);
+  const leftoverFiles = facts
+    .flatMap((fact) => fact?.left ?? [])
+    .filter(({ path }) => !configuredPaths.has(path));
+  const paths = [...quarantined, ...leftoverFiles]
+    .filter(({ storage }) => !configuredIds.has(storage))
+    .map(({ path }) => path);
+  return [...new Set(paths)].toSorted(compareText);
 }
 
 function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
   const { id, name, driver, role, path, dataDisk } = storage;
   const lease = world.subjects.find((subject) => subject.storage === name);
   const holder = lease === undefined ? null : holderOf(world, lease.name);
-  const hosts =
-    driver === 'iscsi'
-      ? volumeHosts(world, name)
-      : hostsOf(world).flatMap((host) => copyRow(world, host, storage) ?? []);
-  // The primary may still be writing on the other side of a partition.
-  const isCutOff = driver === 'sync' && holder === null && lacksQuorum(world);
-  // Nothing replicates while the holder's daemon is down, so a lag has grown since it was reported.
-  const isStalled = holder !== null && world.hosts.get(holder.host)?.liveness === 'dead';
-  const shown = hosts.map((copy) => {
-    const { state, lagMs, ageMs } = copy;
-    if (state !== 'replica' || lagMs === null) return copy;
-    if (isCutOff) return { ...copy, lagMs: null };
-    return isStalled && lagMs > 0 ? { ...copy, lagMs: lagMs + (ageMs ?? 0) } : copy;
-  });
+  const reported =
+    driver === 'iscsi' ? blockVolumeRows(world, name) : involvedHostRows(world, storage);
+  const outage: Outage = {
+    isCutOff: driver === 'sync' && holder === null && lacksQuorum(world),
+    isStalled: holder !== null && world.hosts.get(holder.host)?.liveness === 'dead',
+  };
+  const hosts = storage.isExclusive
+    ? reported.map((row) => withCurrentLag(row, outage))
+    : withLastUserActive(reported);
   const method = driver === 'sync' ? methodIn(reportsOn(world.node, storage)) : null;
   const lost = lostWrites(world.node, storage);
   return {
@@ -64,11 +68,27 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
     active: holder === null ? null : hostName(world, holder.host),
     epoch: holder?.epoch ?? 0,
     services: servicesOn(world.node, storage),
-    hosts: storage.isExclusive ? shown : withUse(hosts),
+    hosts,
     ...(dataDisk !== undefined && { dataDisk }),
     ...(method !== null && { method }),
     ...(lost !== null && { lostWrites: lost }),
   };
+}
+
+/** The conditions under which the lag that a replica reported is no longer true. */
+interface Outage {
+  /** The primary may still be writing on the other side of a partition, so the lag is unknown. */
+  readonly isCutOff: boolean;
+  /** Nothing replicates while the holder's daemon is down, so a lag has grown since it was reported. */
+  readonly isStalled: boolean;
+}
+
+function withCurrentLag(row: StorageCopyRow, { isCutOff, isStalled }: Outage): StorageCopyRow {
+  const { state, lagMs, ageMs } = row;
+  if (state !== 'replica' || lagMs === null) return row;
+  if (isCutOff) return { ...row, lagMs: null };
+  if (isStalled && lagMs > 0) return { ...row, lagMs: lagMs + (ageMs ?? 0) };
+  return row;
 }
 
 function lacksQuorum(world: LeaseWorld): boolean {
@@ -80,56 +100,79 @@ function lacksQuorum(world: LeaseWorld): boolean {
  * Hosts report non-exclusive storage as 'absent', because no host holds a lease for it. Show it as active on the host
  * that used it last.
  */
-function withUse(hosts: readonly StorageCopyRow[]): readonly StorageCopyRow[] {
-  const newest = Math.max(1, ...hosts.map(({ use }) => use));
-  return hosts.map((copy) => {
-    const isUsed = copy.state === 'absent' && copy.use === newest;
-    return isUsed ? { ...copy, state: 'active' } : copy;
+function withLastUserActive(rows: readonly StorageCopyRow[]): readonly StorageCopyRow[] {
+  const latestUse = Math.max(1, ...rows.map(({ use }) => use));
+  return rows.map((row) => {
+    const isLastUser = row.state === 'absent' && row.use === latestUse;
+    return isLastUser ? { ...row, state: 'active' } : row;
   });
 }
 
-function volumeHosts(world: LeaseWorld, name: string): readonly StorageCopyRow[] {
+/** Builds the rows of the host that uses an iSCSI volume, and of the hosts that have a copy of it. */
+function blockVolumeRows(world: LeaseWorld, name: string): readonly StorageCopyRow[] {
   const volume = volumeNamed(world.node, name);
   if (volume === undefined) return [];
-  return hostsOf(world).flatMap((host) => {
-    const copy = volume.copies.find((one) => one.host === host.name);
-    const isUser = host.name === volume.host;
-    if (copy === undefined && !isUser) return [];
+  return sortedHosts(world).flatMap((host) => {
+    const copy = volume.copies.find((candidate) => candidate.host === host.name);
+    const usesVolume = host.name === volume.host;
+    if (copy === undefined && !usesVolume) return [];
     const isInSync = copy?.state === 'complete';
-    const problem = isUser
-      ? volume.state !== 'in sync' && `the volume is ${volume.state}`
-      : !isInSync && `the copy is ${copy?.state}`;
-    const state = isUser ? 'active' : 'replica';
-    const own = { state, isInSync, lagMs: isInSync ? 0 : null, bytes: volume.sizeBytes };
-    const reason = problem ? `${problem}; see \`trellis pool ls\`` : null;
-    return { ...copyOf(world.node, host, ''), ...own, reason };
+    const volumeProblem = volume.state === 'in sync' ? null : `the volume is ${volume.state}`;
+    const copyProblem = isInSync ? null : `the copy is ${copy?.state}`;
+    const problem = usesVolume ? volumeProblem : copyProblem;
+    return {
+      ...hostRow(world.node, host, null),
+      state: usesVolume ? 'active' : 'replica',
+      isInSync,
+      lagMs: isInSync ? 0 : null,
+      bytes: volume.sizeBytes,
+      reason: problem === null ? null : `${problem}; see \`trellis pool ls\``,
+    };
   });
 }
 
-function leftRow(world: LeaseWorld, path: string): StorageRow {
-  const hosts = hostsOf(world).flatMap((host): StorageCopyRow[] => {
-    const asides = asidesOf(world.node, host, (quarantined) => quarantined.path === path);
-    const isLeft = storageFactOf(world.node, host)?.left?.some((one) => one.path === path) === true;
+function removedStorageRow(world: LeaseWorld, path: string): StorageRow {
+  const hosts = sortedHosts(world).flatMap((host): StorageCopyRow[] => {
+    const asides = quarantineRows(world.node, host, (quarantined) => quarantined.path === path);
+    const leftoverFiles = storageFactOf(world.node, host)?.left ?? [];
+    const isLeft = leftoverFiles.some((files) => files.path === path);
     if (asides.length === 0 && !isLeft) return [];
-    return [{ ...copyOf(world.node, host, ''), ...(isLeft && { hasFiles: true, isLeft }), asides }];
+    const row = hostRow(world.node, host, null);
+    return [{ ...row, ...(isLeft && { hasFiles: true, isLeft }), asides }];
   });
-  const none = { id: '', driver: '', role: '', lease: null, active: null, epoch: 0, services: [] };
-  return { ...none, name: path, path, shared: false, hosts };
+  // The API uses '' for the settings that a removed storage no longer has.
+  return {
+    id: '',
+    driver: '',
+    role: '',
+    lease: null,
+    active: null,
+    epoch: 0,
+    services: [],
+    name: path,
+    path,
+    shared: false,
+    hosts,
+  };
 }
 
-/** Builds a host's row for a storage, or returns null if the host is not involved with it. */
-function copyRow(world: LeaseWorld, host: HostView, storage: Storage): StorageCopyRow | null {
-  const copy = copyOf(world.node, host, storage.id);
-  const asides = asidesOf(world.node, host, (quarantined) => quarantined.storage === storage.id);
-  const isConcerned = copy.state !== 'unknown' || host.roles.includes(storage.role);
-  return isConcerned || asides.length > 0 ? { ...copy, asides } : null;
+/** Builds the rows of the hosts that report on a storage, have its role, or have quarantined some of its data. */
+function involvedHostRows(world: LeaseWorld, storage: Storage): readonly StorageCopyRow[] {
+  return sortedHosts(world).flatMap((host) => {
+    const row = hostRow(world.node, host, storage.id);
+    const asides = quarantineRows(world.node, host, (data) => data.storage === storage.id);
+    const isInvolved =
+      row.state !== 'unknown' || host.roles.includes(storage.role) || asides.length > 0;
+    return isInvolved ? [{ ...row, asides }] : [];
+  });
 }
 
-function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow {
-  const copy = storageFactOf(node, host)?.storage.find(({ id }) => id === storage);
+/** Builds a row from a host's report on a storage. Without a report or a `storageId`, the row has default values. */
+function hostRow(node: NodeApi, host: HostView, storageId: string | null): StorageCopyRow {
+  const copy = storageFactOf(node, host)?.storage.find(({ id }) => id === storageId);
   const { verifiedAtMs } = copy?.verification ?? {};
   const entry = node.fact(storageTopic, host.node);
-  const full = copy?.fullDisk === undefined ? null : `the disk of ${copy.fullDisk} is full`;
+  const diskProblem = copy?.fullDisk === undefined ? null : `the disk of ${copy.fullDisk} is full`;
   return {
     host: host.name,
     isAlive: host.liveness !== 'dead',
@@ -137,10 +180,10 @@ function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow 
     epoch: copy?.epoch ?? 0,
     version: copy?.version ?? 0,
     lagMs: copy?.lagMs ?? null,
-    isInSync: copy?.isInSync === true && full === null,
+    isInSync: copy?.isInSync === true && diskProblem === null,
     bytes: copy?.bytes ?? 0,
     ageMs: entry === null ? null : Math.round(entry.ageMs),
-    reason: copy?.isLost === true ? 'its directory is missing' : (copy?.reason ?? full),
+    reason: copy?.isLost === true ? 'its directory is missing' : (copy?.reason ?? diskProblem),
     hasFiles: copy?.hasFiles ?? null,
     use: copy?.use ?? 0,
     ...(copy?.progress !== undefined && { progress: copy.progress }),
@@ -149,7 +192,7 @@ function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow 
   };
 }
 
-function asidesOf(
+function quarantineRows(
   node: NodeApi,
   host: HostView,
   isWanted: (quarantined: ReportedQuarantine) => boolean,
@@ -162,6 +205,6 @@ function asidesOf(
   });
 }
 
-function hostsOf(world: LeaseWorld): HostView[] {
+function sortedHosts(world: LeaseWorld): HostView[] {
   return envMembers(world.node).toSorted((a, b) => compareText(a.name, b.name));
 }
