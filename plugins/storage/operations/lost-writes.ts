@@ -50,15 +50,17 @@ function failoverLosses(node: NodeApi): readonly Symptom[] {
   }));
 }
 
+/** Returns a warning for each storage whose lost writes a host may have, but has not quarantined yet. */
 export function unconfirmedWrites(node: NodeApi, { name }: HostView): readonly string[] {
   return [...allLostWrites(node)]
     .filter(([, { host, aside }]) => host === name && aside === null)
     .map(
       ([storage, { missingMs }]) =>
-        `${name} may have ${amountOf(missingMs)} to storage ${storage} that no other host received; they are recovered only if ${name} returns as a member`,
+        `${name} may have ${describeWrites(missingMs)} to storage ${storage} that no other host received; they are recovered only if ${name} returns as a member`,
     );
 }
 
+/** Returns the lost writes by the name of their storage. */
 export function allLostWrites(node: NodeApi): ReadonlyMap<string, LostWrites> {
   const found = new Map<string, LostWrites>();
   for (const storage of node.envView().storage.values()) {
@@ -68,37 +70,51 @@ export function allLostWrites(node: NodeApi): ReadonlyMap<string, LostWrites> {
   return found;
 }
 
+/** Returns the writes that a storage's last failover left on the previous primary, or null if that host has none. */
 export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
   const reports = reportsOn(node, storage);
   const primary = newestReport(reports);
   const failover = primary?.row?.failover;
   if (primary === undefined || failover === undefined) return null;
-  const quarantinedOn = ({ fact }: HostReport): string | undefined =>
-    fact?.asides?.find(
-      (one) => one.storage === storage.id && one.name.split('.')[0] === `aside-${failover.epoch}`,
-    )?.name;
-  const previous = reports.find(
-    (one) => quarantinedOn(one) !== undefined || isUnreconciledPrimary(one, failover),
+  const previousPrimary = reports.find(
+    (report) =>
+      quarantineName(report, storage, failover) !== null || isUnreconciledPrimary(report, failover),
   );
-  if (previous === undefined) return null;
-  const host = previous.host.name;
-  const quarantine = quarantinedOn(previous);
+  if (previousPrimary === undefined) return null;
+
+  const host = previousPrimary.host.name;
+  const quarantine = quarantineName(previousPrimary, storage, failover);
   const { atMs, dataAtMs, missingMs } = failover;
   const data = dataAtMs === null ? 'a replica of unknown age' : `data from ${utcSecond(dataAtMs)}`;
-  const writes = amountOf(missingMs);
-  const which = `${storage.name} ${quarantine} --host ${host}`;
+  const whereabouts =
+    quarantine === null
+      ? `may be missing and exist only on ${host}`
+      : `are missing and are quarantined on ${host} in ${quarantine}`;
   return {
     host,
-    aside: quarantine ?? null,
+    aside: quarantine,
     at: isoOf(atMs),
     dataAt: dataAtMs === null ? null : isoOf(dataAtMs),
     missingMs,
-    text: `failed over to ${primary.host.name} with ${data}; ${writes} ${quarantine === undefined ? `may be missing and exist only on ${host}` : `are missing and are quarantined on ${host} in ${quarantine}`}`,
-    todo:
-      quarantine === undefined
-        ? `bring ${host} back online; it will quarantine those writes for you to inspect`
-        : `${inspectAdvice(storage.name, quarantine, host)}; then return to that data with \`trellis storage restore ${which}\`, or delete it with \`trellis storage discard ${which}\``,
+    text: `failed over to ${primary.host.name} with ${data}; ${describeWrites(missingMs)} ${whereabouts}`,
+    todo: recoveryAdvice(storage.name, host, quarantine),
   };
+}
+
+/** Returns the name under which a host quarantined its data from before the failover, or null if it has not. */
+function quarantineName({ fact }: HostReport, storage: Storage, failover: Failover): string | null {
+  // The name has a suffix such as '.2' if it was already taken.
+  const found = fact?.asides?.find(
+    (data) => data.storage === storage.id && data.name.split('.')[0] === `aside-${failover.epoch}`,
+  );
+  return found?.name ?? null;
+}
+
+function recoveryAdvice(storage: string, host: string, quarantine: string | null): string {
+  if (quarantine === null)
+    return `bring ${host} back online; it will quarantine those writes for you to inspect`;
+  const args = `${storage} ${quarantine} --host ${host}`;
+  return `${inspectAdvice(storage, quarantine, host)}; then return to that data with \`trellis storage restore ${args}\`, or delete it with \`trellis storage discard ${args}\``;
 }
 
 /** Whether a host is the previous primary and has not yet compared its data with the new primary's. */
@@ -108,6 +124,6 @@ function isUnreconciledPrimary({ host, row }: HostReport, failover: Failover): b
     : row.state === 'active' && row.epoch === failover.epoch;
 }
 
-function amountOf(missingMs: number | null): string {
+function describeWrites(missingMs: number | null): string {
   return missingMs === null ? 'the last writes' : `about ${formatSpan(missingMs)} of writes`;
 }
