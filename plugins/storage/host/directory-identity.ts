@@ -13,6 +13,8 @@ export const lostCode = 'STORAGE_LOST';
 /** Limits how often a directory may be recreated, because each time every other host quarantines another replica. */
 const recreationsPerHourMax = 5;
 const hourMs = 3_600_000;
+/** The key of the storage's own directory in the stored `Roots`. */
+const storageRoot = '';
 
 interface Parts {
   readonly context: PluginContext;
@@ -31,7 +33,7 @@ export class DirectoryIdentity {
    * True if the path's disk has been checked since the directory's identity was last verified. Only then can a
    * different directory be taken as recreated, rather than as a missing disk.
    */
-  #isSurveyed = true;
+  #isDiskChecked = true;
   /** The times at which the directory was found to be recreated, on the monotonic clock. */
   #recreatedMs: readonly number[] = [];
 
@@ -41,57 +43,60 @@ export class DirectoryIdentity {
     this.#parts = parts;
   }
 
-  surveyed(mounted: readonly string[]): void {
+  /** Records that the path's disk has just been checked, and which paths within the storage containers mount. */
+  recordDiskCheck(mounted: readonly string[]): void {
     this.#mounted = mounted;
-    this.#isSurveyed = true;
+    this.#isDiskChecked = true;
   }
 
   /** Forgets the mounted directories until `work`, which replaces some of them on purpose, has ended. */
   async withoutMounted(work: () => Promise<void>): Promise<void> {
     this.#ignoresMounted = true;
     try {
-      await this.look();
+      await this.verify();
       await work();
     } finally {
       this.#ignoresMounted = false;
     }
   }
 
-  async isAnother(): Promise<boolean> {
+  /** Whether a recorded directory is now missing or has been replaced. Changes nothing. */
+  async isReplaced(): Promise<boolean> {
     const { roots = {} } = this.#parts.status.state;
     return hasReplacedRoot(roots, await rootsOf(this.#path, Object.keys(roots)));
   }
 
   /**
    * Verifies that the storage's directory has not been deleted or replaced, before anything in it is scanned or
-   * replicated. Rejects with a CopyError while that is uncertain.
+   * replicated, and saves the creation times of its directories. Rejects with a CopyError while the
+   * directory's identity is uncertain.
    */
-  async look(): Promise<void> {
-    const path = this.#path;
+  async verify(): Promise<void> {
     const mounted = this.#ignoresMounted ? [] : this.#mounted;
-    const { roots: before = {} } = this.#parts.status.state;
+    const { roots: saved = {} } = this.#parts.status.state;
     // Ignore directories that no container mounts anymore, because they may be deleted.
-    const known = Object.fromEntries(
-      Object.entries(before).filter(([place]) => place === '' || mounted.includes(place)),
+    const expected = Object.fromEntries(
+      Object.entries(saved).filter(([path]) => path === storageRoot || mounted.includes(path)),
     );
-    const roots = await rootsOf(path, mounted);
-    if (roots[''] === undefined) {
-      await this.miss();
+    const current = await rootsOf(this.#path, mounted);
+    if (current[storageRoot] === undefined) {
+      await this.recordMissing();
       this.#parts.context.requestReconcile("a storage's directory is missing");
-      throw new CopyError(lostCode, `${path} no longer exists`);
+      throw new CopyError(lostCode, `${this.#path} no longer exists`);
     }
-    if (hasReplacedRoot(known, roots)) return await this.#handleRecreation(roots);
-    this.#isSurveyed = false;
-    if (JSON.stringify(roots) !== JSON.stringify(before)) await this.#keep(roots);
+    if (hasReplacedRoot(expected, current)) return await this.#handleRecreation(current);
+    this.#isDiskChecked = false;
+    if (JSON.stringify(current) !== JSON.stringify(saved)) await this.#saveRoots(current);
   }
 
-  async miss(): Promise<void> {
+  /** Records that the storage's directory is missing, so that one created later counts as a different directory. */
+  async recordMissing(): Promise<void> {
     const before = this.#parts.status.state.roots;
     const roots = withoutRoot(before);
-    if (roots !== before) await this.#keep(roots);
+    if (roots !== before) await this.#saveRoots(roots);
   }
 
-  async #keep(roots: Roots): Promise<void> {
+  async #saveRoots(roots: Roots): Promise<void> {
     const { status, layout } = this.#parts;
     status.state = { ...status.state, roots };
     await layout.write(status.state);
@@ -100,7 +105,7 @@ export class DirectoryIdentity {
   async #handleRecreation(roots: Roots): Promise<void> {
     const { context, ports, status, layout } = this.#parts;
     const { path } = layout;
-    if (!this.#isSurveyed) {
+    if (!this.#isDiskChecked) {
       context.requestReconcile('a directory in a storage was replaced');
       throw copyFailed(`a directory in ${path} was replaced`);
     }

@@ -168,7 +168,7 @@ export class ManagedStorage {
     }
     this.#status.desired = desired;
     this.#mounted = parts;
-    this.#replicator.identity.surveyed(parts);
+    this.#replicator.identity.recordDiskCheck(parts);
     // Local storage is not replicated, so there is never anything to move.
     if (desired.driver === 'local') {
       if (desired.epoch !== null) await this.#layout.claim(desired.epoch);
@@ -200,7 +200,7 @@ export class ManagedStorage {
       if (this.#status.activeEpoch >= epoch) return false;
       await this.#promote(epoch);
       this.#status.quarantined = null;
-      this.#replicator.identity.surveyed(this.#mounted);
+      this.#replicator.identity.recordDiskCheck(this.#mounted);
       this.#status.fault = null;
       this.#status.lookedMs = this.#nowMs();
       this.confirmCopies();
@@ -356,7 +356,7 @@ export class ManagedStorage {
   async convert(to: ReplicationMethod): Promise<void> {
     this.#assertPrimary();
     await this.#methods.convert(to, () => this.#assertPrimary());
-    this.#replicator.identity.surveyed(this.#mounted);
+    this.#replicator.identity.recordDiskCheck(this.#mounted);
   }
 
   /**
@@ -396,7 +396,7 @@ export class ManagedStorage {
     await this.#alone(async () => {
       this.#status.isLost = this.#state.role === 'active' && (await this.#layout.hasLostPath());
       if (!this.#status.isLost) return;
-      await this.#replicator.identity.miss();
+      await this.#replicator.identity.recordMissing();
       this.#status.lookedMs = this.#nowMs();
       this.#status.fault = null;
     });

@@ -69,7 +69,7 @@ export class SnapshotPrimary {
   async poll(isFinal = false): Promise<void> {
     const { status, changes } = this.#parts;
     const { directory, pool } = this.#subvolumes;
-    await this.identity.look();
+    await this.identity.verify();
     status.isLost = false;
     this.#measure();
     const current = this.#current();
@@ -222,7 +222,7 @@ export class SnapshotPrimary {
 
   async #takeSpare(request: Request): Promise<void> {
     if (!this.#needsSpare(request)) return;
-    await this.identity.look();
+    await this.identity.verify();
     await this.take('auto');
   }
 

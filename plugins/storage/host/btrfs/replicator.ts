@@ -193,7 +193,7 @@ export class SnapshotReplicator implements Replicator {
     if (label !== '' && manual.some((one) => one.label === label))
       throw new Error(`a snapshot named ${label} already exists`);
     if (kind === 'manual') this.#assertBelowLimit(kind);
-    await this.identity.look();
+    await this.identity.verify();
     return await this.#primary.take(kind, label);
   }
 

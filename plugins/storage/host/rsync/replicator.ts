@@ -48,7 +48,7 @@ export class RsyncReplicator implements Replicator {
       ...parts,
       flush: () => this.#flushed(),
       count: async () => {
-        await this.identity.look();
+        await this.identity.verify();
         return await this.#count('');
       },
       onTooSlow: () => (this.#busyBytesMax = Math.max(busyBytesMin, this.#busy.bytes / 2)),
@@ -86,7 +86,7 @@ export class RsyncReplicator implements Replicator {
     if (status.state.role !== 'active') throw notActive('the host is no longer the primary');
     const { clock, timers } = context;
     const beganMs = clock.monotonicMs();
-    await this.identity.look();
+    await this.identity.verify();
     const { fingerprint, isSettled, bytes, busy } = await scan(layout.path, timers);
     this.#busy = busy;
     status.bytes = bytes;
@@ -107,7 +107,7 @@ export class RsyncReplicator implements Replicator {
     if (!request.isLast) this.#assertSmallEnough();
     if (!request.isSnapshot) return await this.#serveOpen({ request, stream, messages });
     const send = async (directory: string, version: number): ReturnType<typeof serve> => {
-      await this.identity.look();
+      await this.identity.verify();
       this.#parts.status.assertServable(request, version);
       await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
       return await serve(request, directory, stream, messages);
@@ -185,7 +185,7 @@ export class RsyncReplicator implements Replicator {
     await this.#staging.drop();
     // Scan once more to include the latest writes. The local data can only become a replica if the new primary has
     // those too.
-    const isSame = !(await this.identity.isAnother());
+    const isSame = !(await this.identity.isReplaced());
     if (isSame) await this.#look(scanAtRest);
     const isTakenOver = isSame && status.isTakenOver(epoch);
     status.state = await layout.leave(status.state);
