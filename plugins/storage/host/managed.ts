@@ -168,7 +168,7 @@ export class ManagedStorage {
     }
     this.#status.desired = desired;
     this.#mounted = parts;
-    this.#replicator.identity.surveyed(parts);
+    this.#replicator.identity.recordDiskCheck(parts);
     // Local storage is not replicated, so there is never anything to move.
     if (desired.driver === 'local') {
       if (desired.epoch !== null) await this.#layout.claim(desired.epoch);
@@ -200,7 +200,7 @@ export class ManagedStorage {
       if (this.#status.activeEpoch >= epoch) return false;
       await this.#promote(epoch);
       this.#status.quarantined = null;
-      this.#replicator.identity.surveyed(this.#mounted);
+      this.#replicator.identity.recordDiskCheck(this.#mounted);
       this.#status.fault = null;
       this.#status.lookedMs = this.#nowMs();
       this.confirmCopies();
@@ -210,7 +210,8 @@ export class ManagedStorage {
   }
 
   async #promote(epoch: number): Promise<void> {
-    const [status, methods] = [this.#status, this.#methods];
+    const status = this.#status;
+    const methods = this.#methods;
     if (this.startsEmpty) {
       status.state = await this.#layout.settle(status.state);
       return await promoteWith(this.#parts, methods, epoch, null);
@@ -355,7 +356,7 @@ export class ManagedStorage {
   async convert(to: ReplicationMethod): Promise<void> {
     this.#assertPrimary();
     await this.#methods.convert(to, () => this.#assertPrimary());
-    this.#replicator.identity.surveyed(this.#mounted);
+    this.#replicator.identity.recordDiskCheck(this.#mounted);
   }
 
   /**
@@ -395,7 +396,7 @@ export class ManagedStorage {
     await this.#alone(async () => {
       this.#status.isLost = this.#state.role === 'active' && (await this.#layout.hasLostPath());
       if (!this.#status.isLost) return;
-      await this.#replicator.identity.miss();
+      await this.#replicator.identity.recordMissing();
       this.#status.lookedMs = this.#nowMs();
       this.#status.fault = null;
     });
