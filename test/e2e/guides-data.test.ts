@@ -14,6 +14,11 @@ const shop = `services:
   db: { image: 'demo/db:1', volumes: ['data:/data'] }
 volumes: { data: {} }
 `;
+const siteAndBlog = `apiVersion: trellis/v1
+services:
+  site: { role: web, image: 'demo/web:1', count: 1 }
+  blog: { role: web, image: 'demo/web:1', count: 1 }
+`;
 const writeOrder = "sh -c 'echo order-17 >/data/orders'";
 const readOrders = 'trellis exec shop-db -- cat /data/orders';
 const threeHosts = { hosts: 3, roles: [['main'], ['main'], ['main']] };
@@ -144,6 +149,20 @@ test('drain-a-host', async ({ task }) => {
   await guide.through('project move');
   await guide.type(readOrders, { until: 'order-17' });
   expect(await cluster.containers(1)).toHaveLength(1);
+
+  // Two regular services start on a fourth host, and end up on h3.
+  const { index } = await cluster.bed.grow({ engine: true });
+  await cluster.startDaemon(index);
+  await cluster.admit(index, ['web']);
+  await cluster.waitReady(4, [0]);
+  await makeImage(h1, 'demo/web:1');
+  await cluster.mustApply(0, siteAndBlog, ['--wait', '--watch', '0s']);
+  await guide.type('trellis role add web --host h3');
+  guide.values['shop-1'] = 'site-0';
+  await guide.through('service move');
+  expect(await cluster.containers(2)).toContainEqual(expect.stringContaining('site'));
+  await guide.through('host remove');
+  expect(await cluster.containers(2)).toHaveLength(2);
 });
 
 test('recover-quorum', async ({ task }) => {

@@ -48,18 +48,6 @@ test('clone-a-host', async ({ task }) => {
   expect(await guide.type('trellis host ls')).toMatch(/h2.*web/);
 });
 
-test('move-services', async ({ task }) => {
-  const { cluster, guide, h1 } = await startGuide(task.name, { hosts: 2, roles: [[], ['web']] });
-  Object.assign(guide.values, { 'shop-1': 'shop-0', h3: 'h1', h4: 'h2' });
-  await makeImage(h1, 'demo/shop:1');
-  await cluster.mustApply(0, services('shop', 'blog'), started);
-  await guide.type('trellis role add web --host h1');
-  await guide.through('service move');
-  expect(await cluster.containers(0)).toContainEqual(expect.stringContaining('shop'));
-  await guide.through('host remove');
-  expect(await cluster.containers(0)).toHaveLength(2);
-});
-
 test('acknowledge-reboots', async ({ task }) => {
   const { cluster, guide, h2 } = await startGuide(task.name, { hosts: 2 });
   await cluster.waitAsDesired(0);
