@@ -1,6 +1,6 @@
 /**
  * Names the ways in which a converted project behaves differently than under Docker Compose. To add one, add an entry
- * to `rules`, and list its code in daemon/docs/reference/compose-plan.md. Unlike warnings, differences never fail `--strict`.
+ * to `rules`, and list its code in daemon/docs/reference/compose.md. Unlike warnings, differences never fail `--strict`.
  */
 import { isHostAddress } from '../addresses/host-address.ts';
 import type { FileNode } from '../file/file-tree.ts';
