@@ -9,6 +9,8 @@ for (const [file, text] of pluginLists())
 // These modules load the plugin lists, so they are imported only now.
 const { errorDocsFile, renderErrorDocs } = await import('./error-docs.ts');
 const { fileDocsFile, renderFileDocs } = await import('./file-docs.ts');
+const { problemDocsFile, renderProblemDocs } = await import('./problem-docs.ts');
+writeFileSync(problemDocsFile, renderProblemDocs());
 writeFileSync(errorDocsFile, renderErrorDocs());
 writeFileSync(fileDocsFile, renderFileDocs());
 await updateApiFiles();

@@ -3,6 +3,8 @@
  * shows those that persist, and `doctor` adds probes of the local host. Each converts them to its own response format.
  */
 import type { HostId } from '../../crdt/ids.ts';
+import { problemTable, type ProblemCode } from './problem-codes/table.ts';
+import type { ProblemKind } from './problem-codes/problem-kind.ts';
 
 /** Identifies what a problem is about. The kind is 'host', 'service', 'instance', 'storage', 'alert' or similar. */
 export interface ObjectRef {
@@ -11,10 +13,8 @@ export interface ObjectRef {
 }
 
 export interface Problem {
-  /** The type of problem, such as 'no-copy'. */
-  readonly code: string;
-  /** A `notice` means that nothing is failing. It raises no alert, and `status` still succeeds. */
-  readonly severity: 'notice' | 'warn' | 'alarm';
+  readonly code: ProblemCode;
+  readonly severity: ProblemKind['severity'];
   /** A short name. Acknowledgements are stored under `<code>:<subject>`, so do not reword it in a later release. */
   readonly subject: string;
   readonly objects: readonly ObjectRef[];
@@ -38,13 +38,25 @@ export interface Problem {
   /** Set if the problem keeps the host from applying its configuration. The host retries until it is fixed. */
   readonly holdsUp?: true;
   /** The field of the `status` response that lists a notice. Without it, the notice appears only as a finding. */
-  readonly statusField?: 'setAside' | 'replication' | 'deployments';
+  readonly statusField?: NonNullable<ProblemKind['statusField']>;
 }
 
-/** A problem as a check finds it. The code and severity default to those of the check. */
+/** A problem as a check finds it. What it leaves out comes from the check's code. */
 export type Symptom = Pick<Problem, 'subject' | 'text' | 'todo'> & Partial<Problem>;
 
-export function problemId({ code, subject }: Pick<Problem, 'code' | 'subject'>): string {
+/** Completes a symptom from the table of codes. */
+export function problemOf(code: ProblemCode, symptom: Symptom): Problem {
+  const { severity, statusField }: ProblemKind = problemTable[code];
+  return { code, severity, objects: [], ...(statusField && { statusField }), ...symptom };
+}
+
+export function problemId({
+  code,
+  subject,
+}: {
+  readonly code: string;
+  readonly subject: string;
+}): string {
   return `${code}:${subject}`;
 }
 

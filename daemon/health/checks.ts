@@ -3,17 +3,18 @@ import { operationHookOwners, operationHooks } from '../../plugins/generated/hoo
 import type { NodeApi } from '../node-api.ts';
 import type { OperationHooks } from '../operations/operation-hooks.ts';
 import type { HookResult } from '../base/plugin-calls.ts';
-import type { Problem, BackgroundWork } from '../base/problem.ts';
+import { problemOf, type Problem, type BackgroundWork } from '../base/problem.ts';
 import type { HostRow } from '../answers/host.ts';
 import { stoppedNotes } from './state/stopped-roles.ts';
 import type { Check } from './check.ts';
+import { problemTable } from '../base/problem-codes/table.ts';
 
 export function pluginChecks(): readonly Check[] {
   return operationHooks.flatMap(({ checks = [] }) => checks);
 }
 
-export function alertChecks(): readonly Check[] {
-  return pluginChecks().filter(({ severity }) => severity !== 'notice');
+export function raisesAlerts({ code, isNotice }: Check): boolean {
+  return isNotice !== true && problemTable[code].severity !== 'notice';
 }
 
 /**
@@ -60,8 +61,8 @@ export function checkedProblems(
 
 /** Throws if the check does. */
 export function problemsOf(check: Check, node: NodeApi, nowMs: number): readonly Problem[] {
-  const { code, severity } = check;
-  return check.find(node, nowMs).map((symptom) => ({ code, severity, objects: [], ...symptom }));
+  const notice = check.isNotice && ({ severity: 'notice' } as const);
+  return check.find(node, nowMs).map((symptom) => problemOf(check.code, { ...notice, ...symptom }));
 }
 
 export function hostNotes(node: NodeApi, id: string, nowMs: number): Pick<HostRow, 'notes'> {
@@ -77,11 +78,6 @@ export function hostNotes(node: NodeApi, id: string, nowMs: number): Pick<HostRo
     ...stoppedNotes(host),
   ];
   return notes.length === 0 ? {} : { notes };
-}
-
-/** Whether `status` ignores the alerts of this kind. */
-export function isAdvisory(kind: string): boolean {
-  return pluginChecks().some((check) => check.code === kind && check.isAdvisory === true);
 }
 
 export function backgroundWork(node: NodeApi): readonly BackgroundWork[] {

@@ -37,7 +37,7 @@ import { problemsIn } from './alerts/service-problems.ts';
 import { silentSince } from './state/unreachable-since.ts';
 import { serviceStates, withServiceState } from './services/service-states.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { backgroundWork, checkedProblems, hostNotes } from './checks.ts';
+import { backgroundWork, checkedProblems, hostNotes, raisesAlerts } from './checks.ts';
 import type { ObjectRef, Problem, BackgroundWork } from '../base/problem.ts';
 import { protectionOf } from './protection/protection.ts';
 import type { Protection } from '../answers/protection.ts';
@@ -47,6 +47,7 @@ import { conflictRows } from './state/conflict-rows.ts';
 import { roleRows } from './state/role-rows.ts';
 import { eventRows } from './state/event-rows.ts';
 import { isPlanStale, stepsWaiting } from './plans/waiting-steps.ts';
+import { kindOfProblem } from '../base/problem-codes/table.ts';
 
 /**
  * How long an alarm event affects the status. Unlike an alert, an event has no end, so it counts only while it is
@@ -252,9 +253,10 @@ function boundIn(node: NodeApi): ReadonlySet<string> {
 
 function checkedIn(node: NodeApi, nowMs: number): readonly Problem[] {
   const raised = new Set(alertsOfAll(node).map(({ alert }) => alert.kind));
-  return checkedProblems(node, nowMs, ({ code, severity, isLocal }) =>
-    severity === 'notice' ? !isLocal || isHome(node) : raised.has(code) && !isLocal,
-  );
+  return checkedProblems(node, nowMs, (check) => {
+    const isShared = kindOfProblem(check.code).isLocal !== true;
+    return raisesAlerts(check) ? isShared && raised.has(check.code) : isShared || isHome(node);
+  });
 }
 
 function alarmsIn(

@@ -8,7 +8,6 @@ import { serviceAlertKind } from './alerts/alert.ts';
 import { situationOf, type Situation } from './situation.ts';
 import { runText, isServiceHealthy } from '../answers/health-classes.ts';
 import { keyOf, type Problem } from '../base/problem.ts';
-import { isAdvisory } from './checks.ts';
 import { firstLevel, networkLevel } from '../../crdt/levels.ts';
 import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
 import { formatReason } from '../answers/protection.ts';
@@ -16,6 +15,7 @@ import { suspendedFailovers } from './findings/environment.ts';
 import { findingsIn } from './findings/findings.ts';
 import { formatYield } from './state/yielded-hosts.ts';
 import { awaitsApproval } from './plans/waiting-steps.ts';
+import { kindOfProblem } from '../base/problem-codes/table.ts';
 
 export function statusOf(
   node: NodeApi,
@@ -179,7 +179,7 @@ export function differencesIn(seen: Situation): readonly Difference[] {
     // acknowledged.
     ...seen.alerts
       .filter((alert) => alert.acknowledged === null && alert.kind !== serviceAlertKind)
-      .filter(({ kind }) => !isAdvisory(kind))
+      .filter(({ kind }) => kindOfProblem(kind).isAdvisory !== true)
       .map(({ id, text, todo }) => about('alert', id, `alert ${id}: ${text}; ${todo}`)),
     ...(seen.planIsStale ? [about('plan', env, stalePlan)] : []),
   ];

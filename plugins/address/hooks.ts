@@ -8,8 +8,6 @@ export default defineHooks({
   checks: [
     {
       code: 'floating-address',
-      severity: 'alarm',
-      holdMs: 10_000,
       find: (node) => [
         ...addressRows(node).flatMap((row) => holderProblem(row) ?? []),
         ...addressConflicts(node, node.committedPlan()?.inputs.roles ?? []).map(

@@ -51,9 +51,7 @@ function check(of: 'backup' | 'repository-check', state: 'failed' | 'overdue') {
       .filter((one) => one.pause === null && one.obstacle === undefined)
       .filter((one) => one.state === state && (one.task.kind !== 'check') === (of === 'backup'))
       .flatMap((one) => symptomOf(one, nowMs) ?? []);
-  // After an outage, a missed run starts within seconds.
-  const holdMs = state === 'overdue' ? 60_000 : 0;
-  return { code: `${of}-${state}`, severity: 'warn', holdMs, find } as const;
+  return { code: `${of}-${state}`, find } as const;
 }
 
 /** A repository that no host has is reported through its storage, if it has any. */
@@ -126,9 +124,6 @@ export default defineHooks({
     check('backup', 'overdue'),
     {
       code: 'backup-paused',
-      severity: 'warn',
-      // The reports of a new primary and of the last backup can arrive in either order.
-      holdMs: 10_000,
       find: (node, nowMs) =>
         taskStates(node, nowMs).flatMap(({ task, pause }) => {
           if (task.kind !== 'backup' || pause === null) return [];
@@ -140,17 +135,14 @@ export default defineHooks({
           };
         }),
     },
-    // Hosts poll a directory every 10 s.
-    { code: 'backup-blocked', severity: 'warn', holdMs: 15_000, find: blocked },
-    { code: 'repository-differs', severity: 'warn', holdMs: 15_000, find: otherRepositories },
-    // NFS can show an outdated directory for a minute.
-    { code: 'repository-copied', severity: 'warn', holdMs: 180_000, find: copiedRepositories },
+    { code: 'backup-blocked', find: blocked },
+    { code: 'repository-differs', find: otherRepositories },
+    { code: 'repository-copied', find: copiedRepositories },
     check('repository-check', 'failed'),
     check('repository-check', 'overdue'),
     {
       // Concurrent changes can remove a repository that another change starts to use.
       code: 'repository-missing',
-      severity: 'warn',
       find: (node) => {
         const { storage = [], repositories = [] } = node.committedPlan()?.inputs ?? {};
         return storage

@@ -67,8 +67,6 @@ export default defineHooks({
   checks: [
     {
       code: 'volume-waiting',
-      severity: 'alarm',
-      holdMs: 30_000,
       find: volumeProblems(
         ({ state, details }) => state === 'waiting' && details !== '',
         () => 'cannot start',
@@ -78,8 +76,6 @@ export default defineHooks({
     },
     {
       code: 'volume-degraded',
-      severity: 'warn',
-      holdMs: 30_000,
       find: volumeProblems(
         lacksCopy,
         () => 'is missing a copy',
@@ -88,9 +84,6 @@ export default defineHooks({
     },
     {
       code: 'volume-unused',
-      severity: 'notice',
-      holdMs: 60_000,
-      isAdvisory: true,
       find: volumeProblems(
         ({ state, copies }) => state === 'unused' || copies.some((one) => one.state === 'left'),
         () => 'has unused copies',
@@ -99,8 +92,6 @@ export default defineHooks({
     },
     {
       code: 'pool-failed',
-      severity: 'warn',
-      holdMs: 60_000,
       find: (node) =>
         poolRows(node)
           .filter(({ problem }) => problem !== '')

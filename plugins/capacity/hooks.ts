@@ -72,7 +72,7 @@ const prepareApply: OperationHooks['prepareApply'] = async (context, { roles }) 
 
 export default defineHooks({
   prepareApply,
-  checks: [{ code: 'renting', severity: 'warn', holdMs: 30_000, find: rentingProblems }],
+  checks: [{ code: 'renting', find: rentingProblems }],
   beforeEdit: (context, edit) => {
     const node = nodeOf(context);
     for (const { id, name, provider } of providerRoles(node))

@@ -38,7 +38,7 @@ export function rentingProblems(node: NodeApi): readonly Symptom[] {
       }));
     if (problem === null) return stuck;
     const { text, todo } = problem;
-    const stopped = isStopped && { code: 'renting-stopped', holdMs: 0 };
+    const stopped = isStopped && ({ code: 'renting-stopped' } as const);
     return [{ subject: role, text: `role ${role}: ${text}`, todo, ...stopped }, ...stuck];
   });
 }

@@ -65,9 +65,6 @@ export default defineHooks({
   checks: [
     {
       code,
-      severity: 'warn',
-      skipsDoctor: true,
-      gradesFinding: true,
       find: (node) =>
         alerting(failingChecks(node)).map((status) => ({
           ...symptomOf(status),
@@ -76,7 +73,7 @@ export default defineHooks({
     },
     {
       code,
-      severity: 'notice',
+      isNotice: true,
       find: (node) => {
         const all = failingChecks(node);
         const raised = alerting(all);

@@ -61,10 +61,10 @@ const pastLifetime: Finder = (node, { name, joinedAtWallMs = Infinity }, nowMs) 
 const lifetimeMsMin = 3_600_000;
 
 const kinds = [
-  { code: 'host-clone', severity: 'alarm', finder: cloneBeside },
-  { code: 'host-quarantined', severity: 'alarm', finder: otherMachine },
-  { code: 'host-held', severity: 'notice', finder: held },
-  { code: 'host-lifetime', severity: 'warn', isAdvisory: true, finder: pastLifetime },
+  { code: 'host-clone', finder: cloneBeside },
+  { code: 'host-quarantined', finder: otherMachine },
+  { code: 'host-held', finder: held },
+  { code: 'host-lifetime', finder: pastLifetime },
 ] as const;
 
 const hostLifetime: EnvSetting = {

@@ -10,9 +10,6 @@ import { commandPointer, dailyPointer, programPattern } from './schema.ts';
 import { externalTargets, isDaily, statusOf } from './status.ts';
 import type { Check } from '../../daemon/health/check.ts';
 
-/** Longer than the first retries, so that a passing failure raises no alert. */
-const holdMs = 15_000;
-
 function setting(
   pointer: string,
   expected: string,
@@ -40,8 +37,6 @@ function setting(
 function check(state: 'failed' | 'overdue'): Check {
   return {
     code: `cluster-backup-${state}`,
-    severity: 'warn',
-    holdMs,
     find: (node, nowMs) =>
       (isDaily(node) ? statusOf(node, nowMs).targets : [])
         .filter((row) => row.state === state)

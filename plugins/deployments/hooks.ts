@@ -14,7 +14,7 @@ import {
 import type { Check } from '../../daemon/health/check.ts';
 
 function about(project: string) {
-  return { objects: [{ kind: 'project', name: project }], statusField: 'deployments' } as const;
+  return { objects: [{ kind: 'project', name: project }] } as const;
 }
 
 function held(node: NodeApi): ReturnType<Check['find']> {
@@ -51,11 +51,9 @@ function unstable(node: NodeApi, nowMs: number): ReturnType<Check['find']> {
   });
 }
 
-const advisory = { severity: 'warn', isAdvisory: true, skipsDoctor: true } as const;
-
 export default defineHooks({
   checks: [
-    { code: 'deployment-held', ...advisory, find: held },
-    { code: 'deployment-unstable', ...advisory, find: unstable },
+    { code: 'deployment-held', find: held },
+    { code: 'deployment-unstable', find: unstable },
   ],
 });

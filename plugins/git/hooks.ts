@@ -63,7 +63,7 @@ function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): P
 }
 
 function check(
-  code: string,
+  code: Check['code'],
   problemOf: (node: NodeApi, git: GitProject) => GitRow['problem'],
   subjectOf = (git: GitProject): string => git.project,
 ): Check {
@@ -72,9 +72,9 @@ function check(
       const problem = problemOf(node, git);
       const objects = [{ kind: 'project', name: git.project }] as const;
       if (problem === null) return [];
-      return { subject: subjectOf(git), objects, statusField: 'deployments', ...problem };
+      return { subject: subjectOf(git), objects, ...problem };
     });
-  return { code, severity: 'warn', isAdvisory: true, skipsDoctor: true, find };
+  return { code, find };
 }
 
 export default defineHooks({

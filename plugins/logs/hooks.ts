@@ -48,8 +48,6 @@ export default defineHooks({
   checks: [
     {
       code: 'log-role-empty',
-      severity: 'warn',
-      holdMs: 30_000,
       find: (node) => {
         const { logsRole, syslogRole } = node.envView();
         const uses = [

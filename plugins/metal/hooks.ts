@@ -60,8 +60,6 @@ export default defineHooks({
   checks: [
     {
       code: 'netboot',
-      severity: 'warn',
-      holdMs: 10_000,
       find: (node) =>
         provisionersOf(node).flatMap(({ host }) => {
           const { error, warning } = metalFactOf(node, host).provisioner ?? {};
@@ -72,12 +70,10 @@ export default defineHooks({
           return { subject: host.name, objects: objectRefs('host', [host]), text, todo };
         }),
     },
-    { code: 'machine-conflict', severity: 'warn', find: duplicates },
-    { code: 'system-age', severity: 'notice', isAdvisory: true, find: outdated },
+    { code: 'machine-conflict', find: duplicates },
+    { code: 'system-age', find: outdated },
     {
       code: 'mirror-incomplete',
-      severity: 'warn',
-      holdMs: 60_000,
       find: (node) =>
         provisionersOf(node).flatMap(({ host }) =>
           (metalFactOf(node, host).incomplete ?? []).map((version) => ({
@@ -89,7 +85,6 @@ export default defineHooks({
     },
     {
       code: 'system-update-failed',
-      severity: 'warn',
       find: (node) =>
         updateIn(node, 'failed').map(({ summary }) => ({
           subject: 'system update',
@@ -99,8 +94,6 @@ export default defineHooks({
     },
     {
       code: 'system-update-stalled',
-      severity: 'warn',
-      holdMs: 900_000,
       find: (node) =>
         updateIn(node, 'running').flatMap(({ hosts }) =>
           hosts

@@ -15,12 +15,9 @@ export default defineHooks({
   waitUntilReady: (context, _, timeoutMs) => waitForTunnels(context, timeoutMs),
   doctorChecks: tunnelChecks,
   checks: [
-    { code: 'tunnel', severity: 'alarm', holdMs: 30_000, skipsDoctor: true, find: networkProblems },
+    { code: 'tunnel', find: networkProblems },
     {
       code: 'encryption-switch',
-      severity: 'warn',
-      holdMs: 300_000,
-      skipsDoctor: true,
       find: (node) =>
         ['on', 'off', undefined].includes(node.envView().encryption) ? [] : [unfinished],
     },

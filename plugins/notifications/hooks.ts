@@ -7,8 +7,6 @@ export default defineHooks({
   checks: [
     {
       code: 'channel-failing',
-      severity: 'warn',
-      holdMs: 30_000,
       find: (node) =>
         activeChannels(node)
           .map((channel) => channelRow(node, channel))

@@ -74,16 +74,11 @@ export default defineHooks({
     {
       // An earlier release, or two admins at the same time, can have caused an overlap.
       code: 'path-overlap',
-      severity: 'notice',
-      skipsDoctor: true,
       find: (node) =>
         [...overlapsIn(node.envView())].map(([subject, text]) => ({ subject, text, todo })),
     },
     {
       code: 'foreign-resource',
-      severity: 'notice',
-      isAdvisory: true,
-      skipsDoctor: true,
       find: keptReferences,
     },
   ],

@@ -96,9 +96,6 @@ export default defineHooks({
   checks: [
     {
       code: 'promotion-disputed',
-      severity: 'warn',
-      isAdvisory: true,
-      skipsDoctor: true,
       find: (node) => {
         const view = node.envView();
         const { disputed, sites } = ledgerOf(view);
@@ -118,9 +115,6 @@ export default defineHooks({
     },
     {
       code: 'hotfix-unpromoted',
-      severity: 'notice',
-      isAdvisory: true,
-      skipsDoctor: true,
       find: (node) => {
         const previous = ledgerOf(node.envView()).active.length === 0 ? null : previousOf(node);
         const paths = previous === null ? [] : hotfixesOf(node.envView())(previous.envView());

@@ -19,10 +19,10 @@ const togetherMs = 600_000;
 export const refusedCode = 'boot-refused';
 
 export const rebootChecks: readonly Check[] = [
-  { code: refusedCode, severity: 'alarm', find: (node) => withheldHosts(node, 'alarm') },
-  { code: 'host-disabled', severity: 'alarm', find: (node) => withheldHosts(node, 'disabled') },
-  { code: 'release-pending', severity: 'warn', find: (node) => withheldHosts(node, 'held') },
-  { code: 'host-rebooted', severity: 'warn', isAdvisory: true, skipsDoctor: true, find: rebooted },
+  { code: refusedCode, find: (node) => withheldHosts(node, 'alarm') },
+  { code: 'host-disabled', find: (node) => withheldHosts(node, 'disabled') },
+  { code: 'release-pending', find: (node) => withheldHosts(node, 'held') },
+  { code: 'host-rebooted', find: rebooted },
 ];
 
 function withheldHosts(node: NodeApi, kind: ReleaseStatus['withheld']): readonly Symptom[] {

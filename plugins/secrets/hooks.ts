@@ -94,7 +94,6 @@ function explainWait(
   return { subject: `secret ${lost}`, cause, todo: `run \`trellis secret put ${lost}\`` };
 }
 
-const holdMs = 10_000;
 const objectsMax = 5;
 
 export default defineHooks({
@@ -115,7 +114,6 @@ export default defineHooks({
   checks: [
     {
       code: 'secret-unset',
-      severity: 'warn',
       find: (node) => {
         const { secrets } = node.envView();
         const services = secrets.size === 0 ? [] : (node.committedPlan()?.inputs.services ?? []);
@@ -134,8 +132,6 @@ export default defineHooks({
     },
     {
       code: 'vault-closed',
-      severity: 'warn',
-      holdMs,
       find: (node) => {
         const statuses = hostStatuses(node);
         if (vaultState(statuses) !== 'closed') return [];
@@ -168,8 +164,6 @@ export default defineHooks({
     },
     {
       code: 'secret-missing',
-      severity: 'warn',
-      holdMs,
       find: (node) => {
         const statuses = hostStatuses(node);
         const state = vaultState(statuses);
@@ -188,8 +182,6 @@ export default defineHooks({
     },
     {
       code: 'secret-unsaved',
-      severity: 'warn',
-      holdMs,
       find: (node) =>
         hostStatuses(node)
           .filter(({ unsaved }) => unsaved !== undefined)

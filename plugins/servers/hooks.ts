@@ -11,8 +11,6 @@ export default defineHooks({
   checks: [
     {
       code: 'server-settings',
-      severity: 'warn',
-      holdMs: 30_000,
       find: (node) => serverRows(node).flatMap((row) => problemOf(node, row) ?? []),
     },
   ],

@@ -25,9 +25,7 @@ const holdMs = 30_000;
 export default defineHooks({
   settings: Object.fromEntries(siteSettingKeys.map((key) => [key, envSetting(key)])),
   roles: [balancerRole],
-  checks: [
-    { code: 'host-fault', severity: 'alarm', isLocal: true, skipsDoctor: true, find: siteProblems },
-  ],
+  checks: [{ code: 'host-fault', find: siteProblems }],
   protection: siteProtection,
   adjustFile: withoutTakenPorts,
   prepareApply: async (context, file, { prune, source, was }) => {

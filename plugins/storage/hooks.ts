@@ -24,24 +24,18 @@ export default defineHooks({
   checks: [
     {
       code: 'no-copy',
-      severity: 'alarm',
-      // The first copy to a standby host takes a while. Replicas that lag or fail are reported sooner.
-      holdMs: 180_000,
-      skipsDoctor: true,
       find: (node) => replicaProblems(storageReplicas(node)),
     },
-    { code: 'lost-writes', severity: 'notice', find: lostWriteProblems },
-    { code: 'no-data-disk', severity: 'notice', find: dataDiskProblems },
+    { code: 'lost-writes', find: lostWriteProblems },
+    { code: 'no-data-disk', find: dataDiskProblems },
     {
       code: 'unreplicated-volume',
-      severity: 'warn',
-      isAdvisory: true,
       find: unreplicatedVolumeProblems,
     },
-    { code: 'replica-differed', severity: 'warn', find: differenceProblems },
-    { code: 'not-verified', severity: 'notice', find: unverifiedProblems },
-    { code: 'snapshots-fill-disk', severity: 'warn', find: snapshotSpaceProblems },
-    { code: 'set-aside', severity: 'notice', find: quarantineProblems },
+    { code: 'replica-differed', find: differenceProblems },
+    { code: 'not-verified', find: unverifiedProblems },
+    { code: 'snapshots-fill-disk', find: snapshotSpaceProblems },
+    { code: 'set-aside', find: quarantineProblems },
   ],
   soleCopies: async (host, survey) => [
     ...(await soleStorageCopies(host, survey)),

@@ -27,8 +27,8 @@ function finder(state: UpgradeStatus['state']): Check['find'] {
 
 export default defineHooks({
   checks: [
-    { code: 'upgrade-failed', severity: 'warn', find: finder('failed') },
-    { code: 'upgrade-approval', severity: 'notice', find: finder('awaiting-approval') },
+    { code: 'upgrade-failed', find: finder('failed') },
+    { code: 'upgrade-approval', find: finder('awaiting-approval') },
   ],
   backgroundWork: (node) =>
     inState(node, 'running').map(({ summary }) => ({

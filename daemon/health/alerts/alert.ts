@@ -1,7 +1,13 @@
 /** An alert is a problem that has lasted long enough to need an operator. This file defines how alerts are published. */
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { objectRefs, problemId, type ObjectRef, type Problem } from '../../base/problem.ts';
+import {
+  objectRefs,
+  problemId,
+  problemOf,
+  type ObjectRef,
+  type Problem,
+} from '../../base/problem.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { z } from 'zod';
 import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
@@ -52,8 +58,9 @@ export function alertOf({ code, severity, ...problem }: Problem): Alert {
 
 export function serviceAlert(problem: Record<'service' | 'text' | 'todo', string>): Alert {
   const { service: subject, text, todo } = problem;
-  const id = `${serviceAlertKind}:${subject}`;
-  return { id, kind: serviceAlertKind, severity: 'alarm', subject, text, todo };
+  const { objects: _, ...alert } = alertOf(problemOf(serviceAlertKind, { subject, text, todo }));
+  // Its objects follow from its subject.
+  return alert;
 }
 
 export function alertsFact(raised: readonly RaisedAlert[]): FactOf<typeof alertsTopic> {

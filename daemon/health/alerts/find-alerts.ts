@@ -7,7 +7,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
-import { objectRefs, type Symptom, type Problem } from '../../base/problem.ts';
+import { objectRefs, problemOf, type Symptom, type Problem } from '../../base/problem.ts';
 import { startGuardAdvice } from '../../member/problems/log-location.ts';
 import { movesPerHourMax, movesWithinHour } from '../../exclusive/moves.ts';
 import type { LeaseStatus } from '../../lease/guard-api.ts';
@@ -16,8 +16,8 @@ import { runsWithoutLease, holdersOf, isHeld, isHolderCurrent } from '../../plan
 import type { Holder } from '../../plan/leases/leases.ts';
 import { alertOf, type Alert } from './alert.ts';
 import type { AlertHost, AlertSnapshot, AlertWork } from './snapshot.ts';
-import { alertChecks } from '../checks.ts';
 import { olderUnfitCode } from '../../../crdt/older-reasons.ts';
+import { kindOfProblem } from '../../base/problem-codes/table.ts';
 
 /** A daemon counts as down when no message has arrived from it for this long. */
 const daemonDownMs = 5_000;
@@ -25,7 +25,6 @@ const daemonDownMs = 5_000;
 export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
   const holders = holdersOf(seen.hosts.map((host) => ({ host: host.host, fact: host })));
   const ofLeases = (seen.status?.leases ?? []).flatMap((lease) => [...leaseAlerts(seen, lease)]);
-  const local = new Set(alertChecks().flatMap(({ code, isLocal }) => (isLocal ? code : [])));
   return [
     ...quorumAlerts(seen),
     ...voterAlerts(seen),
@@ -34,7 +33,7 @@ export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
     ...seen.hosts.flatMap((host) => [...hostAlerts(seen, host)]),
     ...faultAlerts(seen),
     ...seen.work.flatMap((work) => zombieAlerts(seen, work, holders)),
-    ...seen.checked.map((one) => (local.has(one.code) ? onThisHost(seen, one) : one)),
+    ...seen.checked.map((one) => (kindOfProblem(one.code).isLocal ? onThisHost(seen, one) : one)),
     ...versionAlerts(seen),
     ...releaseAlerts(seen),
     ...returnAlerts(seen),
@@ -42,10 +41,6 @@ export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
   ]
     .map(alertOf)
     .toSorted((a, b) => (a.id < b.id ? -1 : 1));
-}
-
-function alert(code: string, subject: string, words: Omit<Symptom, 'subject'>): Problem {
-  return { code, severity: 'alarm', subject, objects: [], ...words };
 }
 
 /** Adds this host's name to one of its problems, so that it differs from the same problem on another host. */
@@ -63,7 +58,8 @@ function quorumAlerts({ status, env }: AlertSnapshot): Problem[] {
   if (status === null || status.chosen === null || status.hasQuorum) return [];
   const silent = status.voters.filter((voter) => !voter.isReachable || voter.isSilent).length;
   return [
-    alert('no-quorum', env, {
+    problemOf('no-quorum', {
+      subject: env,
       text: `no quorum in ${env}: ${silent} of ${status.voters.length} voting hosts are unreachable, so services cannot fail over`,
       todo: 'bring the hosts back online; if they are permanently lost, see `trellis help env force-voters`',
     }),
@@ -81,7 +77,8 @@ function voterAlerts(seen: AlertSnapshot): Problem[] {
   const name = nameOf(seen, self);
   const isSeenTo = voters.length - 1 >= majorityOf(voters.length);
   return [
-    alert('voter-forgot', name, {
+    problemOf('voter-forgot', {
+      subject: name,
       text: `${name} has stopped voting because its lease log lost data`,
       todo: isSeenTo
         ? `check the disk of ${name}; the other voters should remove ${name} as a voter and add it again automatically; if they do not, run \`trellis env set voters\` without ${name}, then again with it`
@@ -93,7 +90,8 @@ function voterAlerts(seen: AlertSnapshot): Problem[] {
 function* leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Generator<Problem> {
   if (runsWithoutLease(lease)) {
     const name = nameOf(seen, seen.self);
-    yield alert('unsafe-keep', `${lease.title} on ${name}`, {
+    yield problemOf('unsafe-keep', {
+      subject: `${lease.title} on ${name}`,
       text: `${lease.title} is still running on ${name} without its lease because onLoss is keep; it may be running on two hosts`,
       todo: 'bring the voters back online, or stop the service manually',
     });
@@ -102,7 +100,8 @@ function* leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Generator<Proble
   // Do not warn about frequent moves of the lease that selects the planning host: it moves at every daemon restart
   // during an upgrade, and no service depends on it.
   if (moves > movesPerHourMax && !lease.name.startsWith('planner/'))
-    yield alert('flapping', lease.title, {
+    yield problemOf('flapping', {
+      subject: lease.title,
       text: `${lease.title} moved between hosts ${moves} times in the last hour`,
       todo: 'run `trellis lease show` to find the cause, and `trellis lease freeze` to stop the moves',
       observers: lease.candidates,
@@ -140,7 +139,8 @@ function failedAlerts(seen: AlertSnapshot, lease: LeaseStatus): Problem[] {
   );
   if (live.every(({ host }) => waiting.includes(host))) return [];
   return [
-    alert('all-failed', lease.title, {
+    problemOf('all-failed', {
+      subject: lease.title,
       text: `no host can acquire ${lease.title} (${whys.join('; ')})`,
       todo: `check \`trellis lease show ${lease.title}\``,
       observers: able,
@@ -168,7 +168,8 @@ function hasHolder({ status, self, hosts }: AlertSnapshot, { holder }: LeaseStat
 function* hostAlerts(seen: AlertSnapshot, host: AlertHost): Generator<Problem> {
   // Only the affected host raises this alert.
   if (host.gateFault !== null && host.isSelf)
-    yield alert('gate-fault', host.name, {
+    yield problemOf('gate-fault', {
+      subject: host.name,
       text: `exclusive services cannot be fenced on ${host.name}: ${host.gateFault}`,
       todo: `run \`trellis doctor --host ${host.name}\``,
     });
@@ -179,7 +180,8 @@ function* hostAlerts(seen: AlertSnapshot, host: AlertHost): Generator<Problem> {
   const moving = held.filter(({ name }) => movesWithoutDaemon(seen, name));
   const outlook =
     moving.length === 0 ? 'no service will move' : `${titlesOf(moving)} will move soon`;
-  yield alert('daemon-down', host.name, {
+  yield problemOf('daemon-down', {
+    subject: host.name,
     text: `the daemon on ${host.name} is not responding, but the host still holds ${titlesOf(held)}; ${outlook}`,
     todo: `start the daemon on ${host.name} (with systemd: \`systemctl start trellis\`)`,
     observers: [
@@ -244,7 +246,8 @@ function zombieAlerts(
     .filter((host) => host !== holder.host)
     .map((host) => nameOf(seen, host))
     .map((name) =>
-      alert('zombie', `${work.service} on ${name}`, {
+      problemOf('zombie', {
+        subject: `${work.service} on ${name}`,
         text: `${work.service} is running on ${name}, but ${nameOf(seen, holder.host)} holds its lease`,
         todo: `stop it on ${name}, then run \`trellis doctor --host ${name}\``,
       }),
@@ -255,8 +258,8 @@ function slowRollouts({ problems = [] }: AlertSnapshot): Problem[] {
   return problems.flatMap(({ service, awaits, text }) =>
     awaits === undefined
       ? []
-      : alert('slow-change', awaits, {
-          severity: 'warn',
+      : problemOf('slow-change', {
+          subject: awaits,
           objects: objectRefs('service', [service]),
           text,
           todo: `check \`trellis service rollout\`, or roll back with \`trellis service rollback ${service}\``,
@@ -268,8 +271,8 @@ function versionAlerts({ status, version, hosts }: AlertSnapshot): Problem[] {
   if (status === null || status.version === version) return [];
   const name = hosts.find(({ isSelf }) => isSelf)?.name ?? 'this host';
   return [
-    alert('stale-guard-version', name, {
-      severity: 'warn',
+    problemOf('stale-guard-version', {
+      subject: name,
       text: `the guard process on ${name} is version ${status.version}, but the daemon is version ${version}`,
       todo: 'the guard is upgraded the next time it restarts',
     }),
@@ -282,8 +285,8 @@ function releaseAlerts({ env, needs, isBehind, hosts }: AlertSnapshot): Problem[
       (host) => (isAlive(host) && (host.level ?? firstLevel) < needs) || (host.isSelf && isBehind),
     )
     .map(({ name }) =>
-      alert('old-release', name, {
-        severity: 'warn',
+      problemOf('old-release', {
+        subject: name,
         text: `${name} runs an older release than environment ${env} requires: it cannot change the configuration or run services that use newer features`,
         todo: `upgrade Trellis on ${name}`,
       }),
@@ -299,14 +302,14 @@ const noGuard: Symptom = {
 function faultAlerts(seen: AlertSnapshot): Problem[] {
   const isGuardMissed = seen.status === null && seen.work.length > 0;
   return [...(seen.faults ?? []), ...(isGuardMissed ? [noGuard] : [])].map((fault) =>
-    onThisHost(seen, alert('host-fault', fault.subject, fault)),
+    onThisHost(seen, problemOf('host-fault', fault)),
   );
 }
 
 function returnAlerts({ returned }: AlertSnapshot): Problem[] {
   return returned.map((name) =>
-    alert('removed-host', name, {
-      severity: 'warn',
+    problemOf('removed-host', {
+      subject: name,
       text: `${name} was removed from the cluster but is still online; it is being told to stop its services`,
       todo: `shut down ${name}, or run \`trellis leave\` on it and invite it again`,
     }),

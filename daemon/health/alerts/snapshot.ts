@@ -9,7 +9,7 @@ import type { ServiceProblem } from './service-problems.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
 import type { Symptom, Problem } from '../../base/problem.ts';
 import { isGone } from './alert.ts';
-import { checkedProblems } from '../checks.ts';
+import { checkedProblems, raisesAlerts } from '../checks.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { LeaseFact } from '../../exclusive/facts.ts';
 import { aliveHosts } from '../../exclusive/members.ts';
@@ -110,7 +110,7 @@ export function alertSnapshot(
     status,
     hosts,
     work,
-    checked: checkedProblems(node, now.wallMs, ({ severity }) => severity !== 'notice'),
+    checked: checkedProblems(node, now.wallMs, raisesAlerts),
     needs: node.envView().needs ?? firstLevel,
     returned: node.returned(),
     access: node.accessProblems(),

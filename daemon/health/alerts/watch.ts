@@ -3,7 +3,13 @@
  * host's active alerts so that any host can list them all.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { type Problem, type Symptom, keyOf, type ObjectRef } from '../../base/problem.ts';
+import {
+  keyOf,
+  problemOf,
+  type Problem,
+  type Symptom,
+  type ObjectRef,
+} from '../../base/problem.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import {
   alertOf,
@@ -14,7 +20,7 @@ import {
   type RaisedAlert,
   type Alert,
 } from './alert.ts';
-import { AlertTracker, rulesOf } from './alert-tracker.ts';
+import { AlertTracker } from './alert-tracker.ts';
 import { findAlerts, resolvedAlertIds } from './find-alerts.ts';
 import { knownRuns, failuresIn, type KnownRuns } from '../../exclusive/jobs/runs.ts';
 import { alertSnapshot, type AlertSnapshot } from './snapshot.ts';
@@ -32,6 +38,7 @@ import { protectionOf } from '../protection/protection.ts';
 import { slowDeadlineMs } from './service-progress.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { aliveHosts } from '../../exclusive/members.ts';
+import { kindOfProblem } from '../../base/problem-codes/table.ts';
 
 const checkIntervalMs = 1_000;
 const restMsMax = 2_500;
@@ -190,7 +197,7 @@ function reportersOf(node: NodeApi, service: string): readonly HostId[] {
  * problems. A shared problem is reported by the host with the lowest ID among those that can see it.
  */
 function isReporter(snapshot: AlertSnapshot, { kind, observers }: RaisedAlert): boolean {
-  if (rulesOf(kind).isLocal === true) return true;
+  if (kindOfProblem(kind).isLocal === true) return true;
   const { self } = snapshot;
   const isObserver = (host: HostId): boolean => observers === undefined || observers.includes(host);
   return !snapshot.hosts.some(
@@ -226,16 +233,15 @@ function slowProblems(world: LeaseWorld): readonly Problem[] {
   const host = world.hosts.get(node.self.host);
   if (host === undefined) return [];
   const held = world.subjects.filter(({ name }) => holderOf(world, name)?.host === host.id);
-  const stalled = (object: ObjectRef, text: string): Problem => ({
-    code: 'stalled',
-    severity: 'warn',
-    subject: keyOf(object),
-    objects: [object],
-    text: `no progress for ${slowDeadlineMs / 60_000} minutes: ${text}`,
-    todo: `run \`trellis doctor --host ${host.name}\``,
-    holdMs: slowDeadlineMs,
-    stage: text,
-  });
+  const stalled = (object: ObjectRef, text: string): Problem =>
+    problemOf('stalled', {
+      subject: keyOf(object),
+      objects: [object],
+      text: `no progress for ${slowDeadlineMs / 60_000} minutes: ${text}`,
+      todo: `run \`trellis doctor --host ${host.name}\``,
+      holdMs: slowDeadlineMs,
+      stage: text,
+    });
   return [
     ...failoverProblems(world.view, protectionOf(world, { isLocal: true }), [
       'suspended',

@@ -1,24 +1,25 @@
 /** Creates findings for alerts and alarm events that no other finding covers. */
 import { listed } from '../../../crdt/listed.ts';
-import type { EventRow } from '../../answers/overview.ts';
+import type { EventRow, AlertRow } from '../../answers/overview.ts';
 import { daemonDownAlertKind } from '../state/unreachable-since.ts';
 import type { Situation } from '../situation.ts';
 import { alertRefs, instanceName, ranks, type Draft } from './draft.ts';
 import { keyOf, objectRefs, type ObjectRef } from '../../base/problem.ts';
-import { pluginChecks } from '../checks.ts';
+import { kindOfProblem } from '../../base/problem-codes/table.ts';
 
-/** The alerts that are more urgent than a warning. */
-const urgencies: Readonly<Record<string, Pick<Draft, 'rank' | 'severity'>>> = {
-  zombie: { rank: ranks.undone, severity: 'alarm' },
-  'unsafe-keep': { rank: ranks.undone, severity: 'alarm' },
-  'all-failed': { rank: ranks.undone, severity: 'alarm' },
-  'service-down': { rank: ranks.down, severity: 'alarm' },
-  'daemon-down': { rank: ranks.hosts },
-  'host-fault': { rank: ranks.hosts },
-  'plugin-error': { rank: ranks.hosts },
-  'gate-fault': { rank: ranks.hosts },
-  'voter-forgot': { rank: ranks.hosts },
-};
+function urgencyOf(code: string, severity: AlertRow['severity']): Pick<Draft, 'rank' | 'severity'> {
+  const { urgency } = kindOfProblem(code);
+  if (urgency === undefined) return {};
+  switch (urgency) {
+    case 'undone':
+    case 'down':
+      return { rank: ranks[urgency], severity: 'alarm' };
+    case 'hosts':
+      return { rank: ranks.hosts };
+    case 'graded':
+      return severity === 'alarm' ? { rank: ranks.hosts, severity } : {};
+  }
+}
 
 /**
  * Creates a finding for each alert that no other finding mentions. `reported` contains the keys of all objects that the
@@ -31,14 +32,11 @@ export function alertFindings(seen: Situation, reported: ReadonlySet<string>): D
       const { id, kind, text, todo } = alert;
       const objects = seen.alertObjects.get(id) ?? [];
       const subject = objects[0]?.name ?? alert.subject;
-      const isGraded = pluginChecks().some((check) => check.code === kind && check.gradesFinding);
       const isSiteDown = kind === 'host-fault' && objects[0]?.kind === 'site';
       return {
         id,
         kind: 'alert',
-        ...(isGraded && alert.severity === 'alarm'
-          ? { rank: ranks.hosts, severity: alert.severity }
-          : urgencies[isSiteDown ? 'service-down' : kind]),
+        ...urgencyOf(isSiteDown ? 'service-down' : kind, alert.severity),
         subject,
         objects: [...objects, ...instancesOf(seen, objects), ...alertRefs([alert])],
         // The web UI shows the subject before the text, so remove it from the text.

@@ -2,7 +2,7 @@
 import type { EnvView } from '../../../crdt/model.ts';
 import { slowDeadlineMs, startDeadlineMs } from '../alerts/service-progress.ts';
 import { good, resultOf, type CheckResult } from '../check-result.ts';
-import { objectRefs, type Problem } from '../../base/problem.ts';
+import { objectRefs, problemOf, type Problem } from '../../base/problem.ts';
 import {
   formatProtectionTotals,
   noFailoverCode,
@@ -28,15 +28,13 @@ export function failoverProblems(
     .map(([subject, [first]]) => {
       const { kind, text, remedy } = first!;
       const isPreparing = kind === 'preparing';
-      return {
-        code: noFailoverCode,
-        severity: 'warn',
+      return problemOf(noFailoverCode, {
         subject,
         objects: objectRefs(storage.has(subject) ? 'storage' : 'service', [subject]),
         text: `${subject} ${text}`,
         todo: isPreparing ? `see \`trellis lease show ${subject}\`` : remedy,
         holdMs: kind === 'lost' ? startDeadlineMs : slowDeadlineMs,
-      };
+      });
     });
 }
 

@@ -3,7 +3,7 @@
  * other, and actions that get around approval by a second operator.
  */
 import type { Roster } from '../../replication/access/roster.ts';
-import type { Problem } from '../../base/problem.ts';
+import { problemOf, type Problem } from '../../base/problem.ts';
 import type { EventEntry } from '../../node-api.ts';
 
 /** The kind of event, and of the alert that it raises, for an action that gets around a second operator's approval. */
@@ -29,19 +29,21 @@ export class AccessProblems {
       `if ${operator} was working on ${from} while it was disconnected, log in again and repeat the change`,
       `otherwise the login's keys were stolen: ${this.#lockoutCommands(operator, from)}`,
     ].join('; ');
-    this.#remember({ code: 'late-signature', subject, text, todo }, nowMs);
+    this.#remember(problemOf('late-signature', { subject, text, todo }), nowMs);
   }
 
   /** Records an event of the kind `bypassKind`. Its details must have a `subject`. */
   noteBypass({ text, details }: Pick<EventEntry, 'text' | 'details'>, nowMs: number): void {
     const todo = 'check that this was agreed, then acknowledge it with `trellis alert ack`';
-    this.#remember({ code: bypassKind, subject: String(details?.['subject']), text, todo }, nowMs);
+    this.#remember(
+      problemOf(bypassKind, { subject: String(details?.['subject']), text, todo }),
+      nowMs,
+    );
   }
 
-  #remember(found: Omit<Problem, 'severity' | 'objects'>, nowMs: number): void {
-    this.#late.delete(found.subject);
-    const problem: Problem = { ...found, severity: 'alarm', objects: [] };
-    this.#late.set(found.subject, { problem, atMs: nowMs });
+  #remember(problem: Problem, nowMs: number): void {
+    this.#late.delete(problem.subject);
+    this.#late.set(problem.subject, { problem, atMs: nowMs });
     for (const old of [...this.#late.keys()].slice(0, -subjectsMax)) this.#late.delete(old);
   }
 
@@ -76,14 +78,11 @@ export class AccessProblems {
       .toSorted();
     const subject = names.join(' and ') || 'a login';
     return [
-      {
-        code: 'disputed-operators',
-        severity: 'alarm',
+      problemOf('disputed-operators', {
         subject,
-        objects: [],
         text: `${subject} removed each other: both are locked out, and automatic planning is paused`,
         todo: 'resolve this with the recovery key: `trellis operator recover --without NAME`',
-      },
+      }),
     ];
   }
 }

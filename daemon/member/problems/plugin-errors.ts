@@ -9,7 +9,7 @@ import { reasonOf } from '../../base/errors.ts';
 import type { HookResult, PluginCalls } from '../../base/plugin-calls.ts';
 import type { Clock, Log } from '../../base/ports.ts';
 import { logLocation } from './log-location.ts';
-import type { Problem, Symptom } from '../../base/problem.ts';
+import { problemOf, type Problem, type Symptom } from '../../base/problem.ts';
 
 const reasonCharsMax = 200;
 
@@ -73,14 +73,11 @@ export class PluginErrors implements PluginCalls {
     return [...Map.groupBy(bugs, ({ plugin }) => plugin)].map(([plugin, own]) => {
       const { task, error } = own[0]!;
       const more = own.length > 1 ? ` (and ${own.length - 1} more)` : '';
-      return {
-        code: 'plugin-error',
-        severity: 'alarm',
+      return problemOf('plugin-error', {
         subject: plugin,
-        objects: [],
         text: `plugin ${plugin} failed in ${task}${more}, so its work and its reports may be out of date: ${reasonOf(error).slice(0, reasonCharsMax)}`,
         todo: `Trellis keeps retrying; if this began with a change, undo that change; report the bug with the \`plugin.error\` entry from ${logLocation}`,
-      };
+      });
     });
   }
 

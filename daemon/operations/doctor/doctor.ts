@@ -42,7 +42,7 @@ import { watchedBy } from '../../member/audit/audit-heads.ts';
 import type { SeenHead } from '../../member/audit/audit-line.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { count } from '../../../crdt/listed.ts';
-import { alertChecks, collectFromHooks, problemsOf } from '../../health/checks.ts';
+import { collectFromHooks, problemsOf, raisesAlerts, pluginChecks } from '../../health/checks.ts';
 import { natAddresses } from '../../member/peer-addresses.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { protectionCheck } from '../../health/protection/problems.ts';
@@ -50,6 +50,7 @@ import { protectionOf } from '../../health/protection/protection.ts';
 import { worldOf } from '../../health/state/lease-view.ts';
 import { callOf } from '../../commands/call.ts';
 import { removedError, selfHost } from '../../member/self.ts';
+import { kindOfProblem } from '../../base/problem-codes/table.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
 const checkTimeoutMs = 5_000;
@@ -120,8 +121,8 @@ async function runChecks(
       ...collectFromHooks(node, ['doctorChecks', 'listing its checks'], (list) =>
         list(node, context.timers),
       ),
-      ...alertChecks()
-        .filter(({ skipsDoctor }) => skipsDoctor !== true)
+      ...pluginChecks()
+        .filter((check) => raisesAlerts(check) && kindOfProblem(check.code).skipsDoctor !== true)
         .map((check): NamedCheck => [
           check.code,
           () => resultOf(problemsOf(check, node, context.clock.wallMs())),

@@ -47,9 +47,7 @@ test("a plugin's problem appears in doctor at once, and in the other commands af
   let isOverdue = true;
   const find = () => (isOverdue ? [{ subject: 'h2', objects, text, todo }] : []);
   const { node, leases, alertsAt } = watched({
-    code: 'reboot-overdue',
-    severity: 'warn',
-    holdMs: 600_000,
+    code: 'system-update-stalled',
     find,
   });
   const tools = { tryProgram: () => Promise.resolve(null) } as Partial<HostTools> as HostTools;
@@ -60,28 +58,26 @@ test("a plugin's problem appears in doctor at once, and in the other commands af
     { node, isLoggedOut: true },
   );
   expect((doctor as DoctorAnswer).checks).toContainEqual({
-    name: 'reboot-overdue',
+    name: 'system-update-stalled',
     result: 'warn',
     detail: text,
     todo,
   });
-  expect([await alertsAt(0), await alertsAt(599_999)]).toEqual([[], []]);
-  const id = 'reboot-overdue:h2';
-  expect(await alertsAt(600_000)).toMatchObject([{ id, severity: 'warn', text, todo }]);
+  expect([await alertsAt(0), await alertsAt(899_999)]).toEqual([[], []]);
+  const id = 'system-update-stalled:h2';
+  expect(await alertsAt(900_000)).toMatchObject([{ id, severity: 'warn', text, todo }]);
   expect(statusOf(node, 0, leases).differences).toEqual([`alert ${id}: ${text}; ${todo}`]);
   expect(findingsOf(node, 0, leases)).toMatchObject([
     { id, subject: 'h2', objects: [...objects, { kind: 'alert', name: id }], text, todo },
   ]);
   isOverdue = false;
-  expect(await alertsAt(601_000)).toEqual([]);
+  expect(await alertsAt(901_000)).toEqual([]);
 });
 
 test('a host fault from a check is published with only the fields that older releases publish', async () => {
   const find = () => [{ subject: 'site a.test', objects, text: 'it is down', todo, holdMs: 0 }];
   const { node, alertsAt } = watched({
     code: 'host-fault',
-    severity: 'alarm',
-    isLocal: true,
     find,
   });
   await alertsAt(7);
@@ -93,10 +89,10 @@ test('a host fault from a check is published with only the fields that older rel
 
 test('a notice is a finding, but raises no alert and leaves the status ok', async () => {
   const find = () => [{ subject: 'h2', objects, text, todo }];
-  const { node, leases, alertsAt } = watched({ code: 'reboot-due', severity: 'notice', find });
+  const { node, leases, alertsAt } = watched({ code: 'host-held', find });
   expect(await alertsAt(0)).toEqual([]);
   expect(statusOf(node, 0, leases).ok).toBe(true);
-  expect(findingsOf(node, 0, leases)).toMatchObject([{ id: 'reboot-due:h2', severity: 'warn' }]);
+  expect(findingsOf(node, 0, leases)).toMatchObject([{ id: 'host-held:h2', severity: 'warn' }]);
 });
 
 test.each([
@@ -108,8 +104,6 @@ test.each([
     const find = () => [{ subject: 'site a.test', objects: own, text, todo, holdMs: 0 }];
     const { node, leases, alertsAt } = watched({
       code: 'host-fault',
-      severity: 'alarm',
-      isLocal: true,
       find,
     });
     await alertsAt(0);
@@ -129,18 +123,18 @@ test('a check that throws is a finding until it works again, keeps its alerts, a
   let find: Check['find'] = () => [{ subject: 'h2', objects, text, todo }];
   let others: ReturnType<Check['find']> = [];
   const { node, leases, alertsAt, retries } = watched(
-    { code: 'no-team', severity: 'warn', find: (...args) => find(...args) },
-    { checks: [{ code: 'other', severity: 'warn', find: () => others }] },
+    { code: 'machine-conflict', find: (...args) => find(...args) },
+    { checks: [{ code: 'secret-unset', find: () => others }] },
   );
   const idsAt = async (atMs: number) =>
     ((await alertsAt(atMs)) as { id: string }[]).map(({ id }) => id).toSorted();
-  expect(await idsAt(0)).toEqual(['no-team:h2']);
+  expect(await idsAt(0)).toEqual(['machine-conflict:h2']);
   [find, others] = [bug, [{ subject: 'h3', text, todo }]];
-  expect(await idsAt(1_000)).toEqual(['no-team:h2', 'other:h3', errorId]);
+  expect(await idsAt(1_000)).toEqual(['machine-conflict:h2', errorId, 'secret-unset:h3']);
   expect(findingsOf(node, 0, leases)[0]).toMatchObject({
     id: errorId,
     subject: 'h1',
-    text: expect.stringMatching(/^plugin teams failed in the check no-team, .*: no team$/),
+    text: expect.stringMatching(/^plugin teams failed in the check machine-conflict, .*: no team$/),
   });
   const tools = { tryProgram: () => Promise.resolve(null) } as Partial<HostTools> as HostTools;
   const doctor = await runOperation(
@@ -149,9 +143,9 @@ test('a check that throws is a finding until it works again, keeps its alerts, a
     {},
     { node, isLoggedOut: true },
   );
-  expect((doctor as DoctorAnswer).checks.find(({ name }) => name === 'no-team')?.result).toBe(
-    'fail',
-  );
+  expect(
+    (doctor as DoctorAnswer).checks.find(({ name }) => name === 'machine-conflict')?.result,
+  ).toBe('fail');
   [find, others] = [() => [], []];
   await retries.advance(1_000);
   expect(await idsAt(2_000)).toEqual([]);
@@ -159,10 +153,10 @@ test('a check that throws is a finding until it works again, keeps its alerts, a
 });
 
 test.each<[string, OperationHooks]>([
-  ['a notice', { checks: [{ code: 'team-due', severity: 'notice', find: bug }] }],
+  ['a notice', { checks: [{ code: 'host-held', find: bug }] }],
   ['hostNotes', { hostNotes: bug }],
   ['backgroundWork', { backgroundWork: bug }],
 ])('the first status in which %s throws names the plugin and fails', (_, hooks) => {
-  const { node, leases } = watched({ code: 'fine', severity: 'warn', find: () => [] }, hooks);
+  const { node, leases } = watched({ code: 'secret-unset', find: () => [] }, hooks);
   expect(statusOf(node, 0, leases)).toMatchObject({ ok: false, findings: [{ id: errorId }] });
 });
