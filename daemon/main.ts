@@ -22,11 +22,11 @@ import { systemRandom } from './base/random.ts';
 import { surviveStrayErrors } from './net/stray-errors.ts';
 import { freeKeysFile } from './trust/recovery.ts';
 import { version } from './base/version.ts';
-import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import type { Log } from './base/ports.ts';
 import { programOutput } from './system/start-program.ts';
 import { trimMemoryRegularly } from './base/trim-memory.ts';
 import { Timers } from '../plugins/timers.ts';
+import { restoreSecrets } from '../plugins/secrets/vault/restore-secrets.ts';
 
 const usage = `trellis daemon: Run this host's daemon in the foreground
 
@@ -65,11 +65,9 @@ async function main(argv: readonly string[]): Promise<void> {
     return;
   }
   if (values['restore-secrets'] === true) {
-    const failures = await Promise.all(
-      daemonPlugins.flatMap((one) => one.restoreAtBoot?.(paths) ?? []),
-    );
-    for (const reason of failures.flat()) log.error('secrets.not-restored', { reason });
-    process.exit(failures.flat().length === 0 ? 0 : 1);
+    const failures = await restoreSecrets(paths);
+    for (const reason of failures) log.error('secrets.not-restored', { reason });
+    process.exit(failures.length === 0 ? 0 : 1);
   }
   // Reject an invalid factor now, and not only when the host joins a cluster.
   scaledTimeouts();

@@ -38,3 +38,44 @@ export const plugins: readonly string[] = [
   'variables', // The variables of a project, with their origins
   'promotion', // Changes, and their promotion between environments
 ];
+
+/** The core calls these plugins directly, or plans with their objects. They cannot be removed. */
+export const corePlugins: readonly string[] = [
+  'storage',
+  'block',
+  'secrets',
+  'files',
+  'sites',
+  'names',
+  'network',
+  'promotion',
+  'docker',
+  'host-services',
+  'inventory',
+];
+
+/** These plugins import the daemon's own modules. Every other plugin, and so every new one, is limited to `daemon/sdk/`. */
+export const builtInPlugins: readonly string[] = [
+  ...corePlugins,
+  'registry',
+  'firewall',
+  'clones',
+  'reboots',
+  'logs',
+  'backups',
+  'metrics',
+  'tasks',
+  'capacity',
+  'metal',
+  'packages',
+  'links',
+  'cluster-backup',
+  'permissions',
+  'tokens',
+  'oidc',
+  'deployments',
+  'git',
+  'updates',
+  'adopt',
+  'variables',
+];

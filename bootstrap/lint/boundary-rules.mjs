@@ -1,20 +1,48 @@
 /** The oxlint rules for the boundaries of plugins and of the daemon. `.oxlintrc.json` says where each applies. */
+import { builtInPlugins } from '../../plugins/list.ts';
 
-/** The modules of `daemon/` that a plugin may import besides those in `daemon/sdk/`; see extending.md. */
-export const pluginContracts = [
-  'cli/confirm.ts',
-  'cli/flags.ts',
-  'cli/layout.ts',
-  'clock.ts',
-  'errors.ts',
-  'health/problem.ts',
-  'operations/operation-hooks.ts',
-  'operations/operation.ts',
-  'operations/wire.ts',
-  'plan/plan-hooks.ts',
-  'plugin.ts',
-  'ui/parts/format.ts',
-  'ui/plugin-page.ts',
+/** The modules of `crdt/` that an optional plugin may import. */
+export const crdtForPlugins = [
+  'addresses/host-address.ts',
+  'addresses/networks.ts',
+  'codec.ts',
+  'document/leaves.ts',
+  'durations.ts',
+  'facts/fact-fields.ts',
+  'facts/host-fact.ts',
+  'facts/topic.ts',
+  'file/field-reader.ts',
+  'file/file-text.ts',
+  'file/file-tree.ts',
+  'file/locate.ts',
+  'file/short-forms.ts',
+  'files/model.ts',
+  'files/secrets.ts',
+  'hash32.ts',
+  'held-hosts.ts',
+  'ids.ts',
+  'json.ts',
+  'kinds/field.ts',
+  'kinds/forms.ts',
+  'kinds/group.ts',
+  'kinds/lists.ts',
+  'kinds/object.ts',
+  'kinds/placement.ts',
+  'kinds/role.ts',
+  'kinds/run.ts',
+  'levels.ts',
+  'listed.ts',
+  'mebibytes.ts',
+  'memoized.ts',
+  'model.ts',
+  'objects.ts',
+  'plan.ts',
+  'plugin-schema.ts',
+  'privileges/privilege.ts',
+  'privileges/references.ts',
+  'schedule/schedule.ts',
+  'shapes.ts',
+  'witness-hosts.ts',
 ];
 
 /** Creates a rule from tests by node type. */
@@ -24,15 +52,30 @@ function forbid(message, tests) {
       Object.fromEntries(
         Object.entries(tests).map(([type, isMatch]) => [
           type,
-          (node) => void (isMatch(node) && context.report({ node, message })),
+          (node) => void (isMatch(node, context.filename) && context.report({ node, message })),
         ]),
       ),
   };
 }
 
 function imports(isMatch) {
-  const test = (node) => isMatch(node.source.value ?? '', node);
-  return { ImportDeclaration: test, ImportExpression: test, TSImportType: test };
+  const test = (node, file) => node.source && isMatch(node.source.value ?? '', node, file);
+  return {
+    ImportDeclaration: test,
+    ImportExpression: test,
+    TSImportType: test,
+    ExportNamedDeclaration: test,
+    ExportAllDeclaration: test,
+  };
+}
+
+/** Whether a file in `plugins/` may import `source`. */
+function isAllowedForPlugin(file, source) {
+  const [, folder, module] = /\.\.\/(daemon|crdt|bootstrap)\/(.+)/.exec(source) ?? [];
+  const [, plugin = 'shared'] = /.*\bplugins\/([^/]+)\//.exec(file) ?? [];
+  if (folder === undefined || builtInPlugins.includes(plugin)) return true;
+  if (plugin === 'shared') return folder === 'crdt' || /^(base|system)\//.test(module);
+  return folder === 'crdt' ? crdtForPlugins.includes(module) : module.startsWith('sdk/');
 }
 
 const importsName = ({ specifiers = [] }, pattern) =>
@@ -42,28 +85,22 @@ const isTimer = (node) => node.name === 'setTimeout' || node.name === 'setInterv
 
 const rules = {
   'plugin-interface': forbid(
-    'Import this from daemon/sdk/: see extending.md.',
-    imports((source) => {
-      const [, module] = /\.\.\/daemon\/(.+)/.exec(source) ?? [];
-      return module && !module.startsWith('sdk/') && !pluginContracts.includes(module);
-    }),
+    'An optional plugin imports only daemon/sdk/ and the listed modules of crdt/: see extending.md.',
+    imports((source, _node, file) => !isAllowedForPlugin(file, source)),
   ),
   'no-sdk': forbid(
     'The core imports the file that defines a name, not daemon/sdk/.',
     imports((source) => source.includes('/sdk/')),
   ),
   'no-real-timers': forbid("Use the context's timers, which tests can simulate.", {
-    ...imports(
-      (source, node) =>
-        source.endsWith('daemon/base/clock.ts') || importsName(node, /^set(Timeout|Interval)$/),
-    ),
+    ...imports((source, node) => importsName(node, /^(systemClock|setTimeout|setInterval)$/)),
     CallExpression: ({ callee }) => isTimer(callee),
     MemberExpression: ({ object, property }) =>
       (object.name === 'AbortSignal' && property.name === 'timeout') ||
       (object.name === 'globalThis' && isTimer(property)),
   }),
   'no-child-process': forbid(
-    'Use runTool or startProgram from plugins/shared/.',
+    'Use runTool or startProgram from daemon/system/.',
     imports((source, { importKind }) => source.endsWith('child_process') && importKind !== 'type'),
   ),
   'no-package-manager': forbid('Use daemon/system/install-package.ts.', {

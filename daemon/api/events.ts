@@ -8,7 +8,7 @@ import { hostNames } from '../member/host-names.ts';
 import type { EventEntry, NodeApi } from '../node-api.ts';
 import type { FollowedEvent } from '../answers/overview.ts';
 import type { Watched } from '../operations/bus.ts';
-import { isoOf } from '../base/format-time.ts';
+import { isoTime } from '../base/format-time.ts';
 import type { Clock } from '../base/ports.ts';
 import { Timers } from '../../plugins/timers.ts';
 
@@ -58,7 +58,7 @@ export class EventFollowers {
       const names = hostNames(node);
       for (const { event, id } of fresh.toSorted((a, b) => a.event.atWallMs - b.event.atWallMs)) {
         const hostName = names.get(event.host) ?? event.host;
-        const row: FollowedEvent = { ...event, hostName, at: isoOf(event.atWallMs) };
+        const row: FollowedEvent = { ...event, hostName, at: isoTime(event.atWallMs) };
         send(`id: ${id}\nevent: ${event.kind}\ndata: ${JSON.stringify(row)}\n\n`);
       }
     };

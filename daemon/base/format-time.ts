@@ -5,6 +5,6 @@ export function roundedSeconds(ms: number): number {
   return Math.round(ms / 100) / 10;
 }
 
-export function isoOf(wallMs: number): string {
+export function isoTime(wallMs: number): string {
   return new Date(wallMs).toISOString();
 }

@@ -68,7 +68,7 @@ export function objectRefs(
 }
 
 /** Returns the name under which operators know an object, such as 'storage shop'. */
-export function keyOf({ kind, name }: ObjectRef): string {
+export function objectKey({ kind, name }: ObjectRef): string {
   return `${kind} ${name}`;
 }
 

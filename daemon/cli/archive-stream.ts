@@ -7,7 +7,10 @@ import { formatBytes } from '../base/sizes.ts';
 
 const progressIntervalMs = 2_000;
 
-export async function extract(archive: AsyncIterable<Buffer>, directory: string): Promise<void> {
+export async function extractArchive(
+  archive: AsyncIterable<Buffer>,
+  directory: string,
+): Promise<void> {
   // Services chose these files, so do not let them become setuid programs of this machine's users.
   const asCaller = ['--no-same-owner', '--no-same-permissions'];
   // Without `--ignore-zeros`, tar exits before the host has confirmed that the archive is complete.

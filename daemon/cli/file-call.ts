@@ -4,7 +4,7 @@
  */
 import type { Desired, DesiredInput } from '../compose/file-input.ts';
 import { describeDifference } from '../commands/views/project-report.ts';
-import { progressHooks, show, callOperation } from './show.ts';
+import { progressHooks, printAnswer, callOperation } from './show.ts';
 import { formatUnusedFiles } from '../commands/views/format-notes.ts';
 import { warningMark, type PlanRows, type ProgressCode } from '../answers/wire.ts';
 import type { Run } from '../commands/spec.ts';
@@ -55,7 +55,7 @@ export async function applyFile(
     callWithFile(run, input, { ...params, ...more }, printed),
   );
   const { plan } = answer;
-  if (run.options.isJson || plan == null) return show(run, answer);
+  if (run.options.isJson || plan == null) return printAnswer(run, answer);
   const isNew = (words: string): boolean => !printed.has(`${warningMark}${words}`);
   const { powers = [], warnings } = plan;
   const left = { powers: powers.filter(isNew), warnings: warnings.filter(isNew) };
@@ -63,7 +63,7 @@ export async function applyFile(
   const unused = answer.unused?.filter(
     (one) => isNew(formatUnusedFiles(one)) && (run.options.isConfirmed || one.text === undefined),
   );
-  show(run, { ...answer, unused, plan: { ...plan, ...left } });
+  printAnswer(run, { ...answer, unused, plan: { ...plan, ...left } });
 }
 
 /** Prints a plan or dry run with the images that would be built. Throws FILE_INVALID if a build context is missing. */
@@ -74,9 +74,9 @@ export async function previewFile(run: Run, input: DesiredInput, params: Params)
     printNotes(run, [`${uploads.join(', ')} would be uploaded from this machine`]);
   const lookups = imageLookupsBeforeBuild(input, uploads);
   const answer = await callWithFile(run, input, { ...params, ...lookups });
-  if (images === undefined || images.builds.length === 0) return show(run, answer);
+  if (images === undefined || images.builds.length === 0) return printAnswer(run, answer);
   const { withPlannedBuilds } = await import('./compose/build-images.ts');
-  show(run, withPlannedBuilds(run, answer, images));
+  printAnswer(run, withPlannedBuilds(run, answer, images));
 }
 
 /** In a context, lists the file's images that the cluster must get from the Docker on this machine. */

@@ -6,7 +6,7 @@ import { makeClient } from './client.ts';
 import { type Context, localContext, selectContext } from './contexts/saved.ts';
 import { Interrupted, interruptedExit } from './interrupted.ts';
 import { plainText } from '../commands/plain-text.ts';
-import { show, callOperation, withProgressCleanup } from './show.ts';
+import { printAnswer, callOperation, withProgressCleanup } from './show.ts';
 import { socketPath } from './socket.ts';
 import type { Command, Run } from '../commands/spec.ts';
 import { commands } from '../commands/table.ts';
@@ -173,7 +173,7 @@ async function runPlain(run: Run): Promise<number> {
     await askForConfirmation(run, lines);
     data = await applyConfirmedPlan(plan, (more) => call({ ...params, ...more }));
   } else data = await call({});
-  show(run, data);
+  printAnswer(run, data);
   const isInteractive = isAsked && run.terminal.isInTty && !run.options.isJson;
   for (const argv of (isInteractive && command.offers?.(data as never)) || []) {
     const answer = await run.terminal.ask(`Run \`trellis ${argv.join(' ')}\` now? [y/N] `);

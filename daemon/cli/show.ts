@@ -73,7 +73,7 @@ function withoutPrinted(data: unknown, run: Run): unknown {
 }
 
 /** Prints the result as a single JSON value with `--json`, and otherwise as text, by default with the command's view. */
-export function show(run: Run, data: unknown, ownView = run.command.view): void {
+export function printAnswer(run: Run, data: unknown, ownView = run.command.view): void {
   const { terminal, options, command } = run;
   if (options.isJson) return terminal.out(`${JSON.stringify(data ?? null)}\n`);
   const { draft } = run.params;

@@ -1,6 +1,6 @@
 /** Flags, arguments and access rules that many commands share. */
 import type { Flag, Positional, Run, ToConfirm } from './spec.ts';
-import { dryRun, edited } from './views/edits.ts';
+import { dryRun, editView } from './views/edits.ts';
 import type { CallRules } from './access.ts';
 
 type FlagOptions = Omit<Flag, 'name' | 'kind' | 'value' | 'summary'>;
@@ -145,7 +145,7 @@ export const rolloutFlags = [
 ] as const;
 
 /** The access rules of a command that only reads. */
-export const reads = { access: 'viewer', privilege: 'none', isMutation: false } as const;
+export const readOnlyAccess = { access: 'viewer', privilege: 'none', isMutation: false } as const;
 
 /** The access rules of a command that changes something, but nothing that a host reads, writes or runs as root. */
 export function mutation<const Access extends CallRules['access']>(access: Access) {
@@ -153,10 +153,13 @@ export function mutation<const Access extends CallRules['access']>(access: Acces
 }
 
 /** The rules of a command that changes the configuration and can wait for the result. */
-export const changes = { ...mutation('operator'), timeLimitMs: waitTimeLimitMs } as const;
+export const editsConfiguration = {
+  ...mutation('operator'),
+  timeLimitMs: waitTimeLimitMs,
+} as const;
 
 /** The rules, flags and view of a command that makes one edit and has no flags of its own. */
-export const edits = { ...changes, flags: editFlags, view: edited } as const;
+export const edits = { ...editsConfiguration, flags: editFlags, view: editView } as const;
 
 /** Asks for confirmation with the result of a dry run. */
 export async function confirmDryRun(run: Run): Promise<ToConfirm> {

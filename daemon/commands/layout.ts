@@ -13,7 +13,7 @@ const cellCharsMin = 10;
  * has no title, its text is printed on a separate line below each row. The header line is omitted if all titles are
  * empty.
  */
-export function table(
+export function formatTable(
   head: readonly string[],
   rows: readonly (readonly string[])[],
   style: Style,
@@ -47,7 +47,7 @@ type Cells = Readonly<Record<string, string>>;
 /** Formats a table whose rows all have the same keys, which become the column titles. */
 export function recordTable(rows: readonly Cells[], style: Style): string {
   const cells = rows.map((row) => Object.values(row));
-  return table(Object.keys(rows[0] ?? {}), cells, style);
+  return formatTable(Object.keys(rows[0] ?? {}), cells, style);
 }
 
 /** Creates the view for a list: a table with a row for each item, or the text `empty` if there are none. */
@@ -111,7 +111,7 @@ function visible(text: string): number {
 }
 
 /** Formats an elapsed time, such as '3 s', '2 min', '5 h' or '4 d'. */
-export function ago(ms: number | null): string {
+export function formatElapsed(ms: number | null): string {
   if (ms === null) return 'never';
   if (ms < 60_000) return `${Math.round(ms / 1000)} s`;
   if (ms < 3_600_000) return `${Math.round(ms / 60_000)} min`;
@@ -184,7 +184,7 @@ export function stateLabel(word: string): string {
   return stateLabels.get(word) ?? word;
 }
 
-export function state(word: string, style: Style): string {
+export function formatState(word: string, style: Style): string {
   const label = stateLabel(word);
   if (goodStates.includes(word)) return style.good(label);
   if (warnStates.includes(word)) return style.warn(label);
@@ -199,7 +199,7 @@ export function value(leaf: unknown): string {
 
 export function planTable(plan: PlanRows, style: Style): readonly string[] {
   const rows = plan.map(({ name, what, how }) => [name, what, style.dim(how)]);
-  return rows.length === 0 ? [] : table(['', '', ''], rows, style).trimEnd().split('\n');
+  return rows.length === 0 ? [] : formatTable(['', '', ''], rows, style).trimEnd().split('\n');
 }
 
 export function diffLines(diff: readonly ObjectDiff[], style: Style): readonly string[] {

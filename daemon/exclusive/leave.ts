@@ -15,8 +15,8 @@ import { isServiceOrStorageLease, type LeaseName } from '../lease/model.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isHeld } from '../plan/leases/holders.ts';
 import type { Clock, Log } from '../base/ports.ts';
-import { reasonOf } from '../base/error-reason.ts';
 import { Timers } from '../../plugins/timers.ts';
+import { reasonOf } from '../base/errors.ts';
 
 export interface YieldOptions {
   readonly link: Pick<LeaseApi, 'status' | 'command'>;

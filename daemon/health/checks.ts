@@ -39,8 +39,18 @@ export function callHook<T>(
   task: string,
   run: () => T,
 ): HookResult<T> {
+  return callPlugin(node, operationHookOwners[index]!, task, run);
+}
+
+/** Runs a plugin's code for a view, and reports its error as that plugin's. */
+export function callPlugin<T>(
+  node: NodeApi,
+  plugin: string,
+  task: string,
+  run: () => T,
+): HookResult<T> {
   const named = node.env === node.homeEnv ? task : `${task} for ${node.env}`;
-  return node.pluginCalls.call(operationHookOwners[index]!, named, run);
+  return node.pluginCalls.call(plugin, named, run);
 }
 
 /** Runs the chosen checks. One that fails keeps its last problems, as in `collectFromHooks`. */

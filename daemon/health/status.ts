@@ -7,7 +7,7 @@ import type { ServiceRow } from '../answers/service.ts';
 import { serviceAlertKind } from './alerts/alert.ts';
 import { situationOf, type Situation } from './situation.ts';
 import { runText, isServiceHealthy } from '../answers/health-classes.ts';
-import { keyOf, type Problem } from '../base/problem.ts';
+import { objectKey, type Problem } from '../base/problem.ts';
 import { firstLevel, networkLevel } from '../../crdt/levels.ts';
 import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
 import { formatReason } from '../answers/protection.ts';
@@ -39,9 +39,9 @@ export function statusIn(seen: Situation): StatusAnswer {
     ...seen.background.map(({ summary, details }) => `${summary} (${details})`),
   ];
   const failover = failoverNotes(seen);
-  const differing = new Set(differences.flatMap(({ objects }) => objects.map(keyOf)));
+  const differing = new Set(differences.flatMap(({ objects }) => objects.map(objectKey)));
   const findings = (differing.size === 0 || seen.removed !== null ? [] : findingsIn(seen)).filter(
-    ({ objects }) => objects.some((one) => differing.has(keyOf(one))),
+    ({ objects }) => objects.some((one) => differing.has(objectKey(one))),
   );
   return {
     ok: differences.length === 0,
@@ -94,7 +94,7 @@ function noticesIn({ checked }: Situation, field: Problem['statusField']): reado
     .filter(({ statusField }) => statusField === field)
     .map(
       ({ objects, subject, text, todo }) =>
-        `${objects.map(keyOf).join(', ') || subject}: ${text}; ${todo}`,
+        `${objects.map(objectKey).join(', ') || subject}: ${text}; ${todo}`,
     );
 }
 

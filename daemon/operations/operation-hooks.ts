@@ -6,10 +6,8 @@ import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { BackgroundWork } from '../base/problem.ts';
 import type { ProtectionReason } from '../answers/protection.ts';
-import type { KnownStorage } from '../map/input.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { EditAnswer } from '../answers/edit.ts';
-import type { LeaseWorld } from '../health/state/lease-view.ts';
 import type { OperationContext } from './operation.ts';
 import type { EditOptions } from './planning/planning.ts';
 import type { LeafPut, Edit } from '../../crdt/document/leaves.ts';
@@ -36,14 +34,10 @@ export interface OperationHooks {
   doctorChecks?(node: NodeApi, timers: OperationContext['timers']): readonly NamedCheck[];
   /** Opens a backup for `init --restore`, and returns the request that creates its cluster. It changes nothing. */
   openBackup?(request: RestoreRequest, control: Control): Promise<InitRequest>;
-  /** Fills a new environment, which `context` is at, with the definitions of `from`. Returns notes to show. */
-  seedEnvironment?(context: OperationContext, from: string): Promise<readonly string[]>;
   /** Returns what an invitation for this host name gives unless the operator says otherwise, and notes to show. */
   inviteDefaults?(node: NodeApi, hostName: string | undefined): InviteDefaults;
   /** Lists the plugin's data that only `host` has. Any entry stops a command that would take the host away. */
   soleCopies?(host: HostView, survey: CopySurvey): Promise<readonly SoleCopy[]>;
-  /** Describes writes that a failed host may have, but that no report confirms. They do not stop its removal. */
-  unconfirmedWrites?(node: NodeApi, host: HostView): readonly string[];
   /** Returns more fields for `host remove` to write, and warnings for it to show. The host is still a member. */
   beforeHostRemoval?(
     context: OperationContext,
@@ -53,8 +47,6 @@ export interface OperationHooks {
   beforeLeave?(node: NodeApi): void;
   /** Returns lines for the confirmation prompt of `trellis leave`. */
   previewLeave?(node: NodeApi, self: HostView): readonly string[];
-  /** Returns warnings for `operator rm` in each environment. `mayChange` tells whether the operator may change it. */
-  warnOfOperatorRemoval?(node: NodeApi, operator: string, mayChange: boolean): readonly string[];
   /** Describes conditions of a host for `host ls`, `host show` and the web UI. Must be fast and do no I/O. */
   hostNotes?(node: NodeApi, host: HostView, nowMs: number): readonly HostNote[];
   /** Returns more lines for `host show`, by their labels. */
@@ -67,8 +59,6 @@ export interface OperationHooks {
   advice?(node: NodeApi): readonly Recommendation[];
   /** Lists long-running work that needs no action, for `status`, `findings` and commands that wait. */
   backgroundWork?(node: NodeApi): readonly BackgroundWork[];
-  /** Lists the storage that the cluster map shows. */
-  storageOnMap?(world: LeaseWorld): readonly Omit<KnownStorage, 'lease'>[];
   /** Changes a parsed file before `apply` compares it with the cluster. `inputs` are those of the committed plan. */
   adjustFile?(file: DesiredFile, inputs: PlanInputs | undefined, node: NodeApi): DesiredFile;
   /**
@@ -99,14 +89,6 @@ export interface OperationHooks {
   /** Rejects to stop `apply` before it writes anything. */
   validate?(context: OperationContext, after: PlanInputs, fileName: string): Promise<void>;
   waitUntilReady?(context: OperationContext, file: DesiredFile, timeoutMs: number): Promise<void>;
-  /** Waits until requests from outside reach services that are running. */
-  waitUntilReachable?(
-    context: OperationContext,
-    services: readonly string[],
-    timeoutMs: number,
-  ): Promise<void>;
-  /** Lists the URLs at which the plugin serves services. */
-  urls?(context: OperationContext): readonly { readonly service: string; readonly url: string }[];
   /** Waits until the hosts have applied an undone change. `before` is the configuration that it replaced. */
   waitAfterUndo?(context: OperationContext, before: EnvView, timeoutMs: number): Promise<void>;
   /** Describes the access that a removed operator still has, with the command that `operator rm` offers to run. */

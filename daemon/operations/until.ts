@@ -17,7 +17,7 @@ type Timeout = ErrorDetails & { readonly what: string; readonly todo: string };
  * TIMED_OUT if that returns only the error's details. Without `timeoutMs`, the default timeout starts again whenever
  * `isProgressing` returns true.
  */
-export async function until<T>(
+export async function pollUntil<T>(
   context: OperationContext,
   options: {
     timeoutMs: number | undefined;
@@ -100,7 +100,7 @@ export function waitForSpread(
     const names = hostNames(node);
     return ids.map((id) => names.get(id) ?? id).toSorted();
   };
-  return until(context, {
+  return pollUntil(context, {
     timeoutMs,
     check: () => {
       const { have, missing } = node.spread(hash);

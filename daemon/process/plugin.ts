@@ -38,11 +38,6 @@ export interface DaemonPlugin {
   whileQuarantined?(context: QuarantineContext): () => void;
   /** Creates the part that runs while this host is a cluster member. */
   host?(context: HostContext): HostPart;
-  /**
-   * Restores files that containers need and that a reboot has erased. It runs before the container engine starts,
-   * without a daemon. Returns a message for each failure.
-   */
-  restoreAtBoot?(paths: Paths): Promise<readonly string[]>;
 }
 
 export function definePlugin(plugin: DaemonPlugin): DaemonPlugin {

@@ -1,10 +1,20 @@
-/** Prompts, calls and output for commands that run their own code in the CLI. */
+/** For a command's `handler`, which runs in the CLI. */
+
+/** The parsed command line, the terminal and the client. */
+export type { Run } from '../commands/spec.ts';
+/** Calls the command's operation, and prints its progress. */
+export { callOperation } from '../cli/show.ts';
+/** Prints the progress of a call that the handler makes itself. */
+export { progressHooks } from '../cli/show.ts';
+/** Prints an answer, as text or with `--json`. */
+export { printAnswer } from '../cli/show.ts';
+/** Lists consequences, and throws unless the user agrees. */
 export { askForConfirmation } from '../commands/confirm.ts';
-export { run } from '../cli/handlers/logs.ts';
-export { plainData, plainText } from '../commands/plain-text.ts';
-export { withProject } from '../cli/project-hint.ts';
-export { callOperation, progressHooks, show } from '../cli/show.ts';
-export { unreadable } from '../system/unreadable.ts';
-export type { Params } from '../commands/client.ts';
-export { makeStyle, type Style, type Terminal } from '../commands/terminal.ts';
-export { usageError } from '../commands/lookup.ts';
+/** Reads a local file that the user has named. */
+export { readNamed } from '../compose/named-files.ts';
+/** Shows how many bytes of a stream have passed. */
+export { withProgress } from '../cli/archive-stream.ts';
+/** Unpacks a tar stream into a directory. */
+export { extractArchive } from '../cli/archive-stream.ts';
+/** The real clock. Code in the daemon uses its context's timers instead. */
+export { systemClock } from '../base/clock.ts';

@@ -1,9 +1,24 @@
-/** The node, its members, and the interfaces for time and logging. */
-export { addressGroup } from '../base/address-group.ts';
-export { envMembers, regularMembers } from '../exclusive/members.ts';
+/** Reads the cluster's state from the local node. */
+
+/** The configuration, hosts, facts and events of one environment. */
+export type { NodeApi } from '../node-api.ts';
+/** Lists the environment's hosts, including offline ones. */
+export { envMembers } from '../exclusive/members.ts';
+/** Returns this host. */
+export { selfHost } from '../member/self.ts';
+/** Finds a host by its name or ID, or throws. */
+export { findHost } from '../operations/find-host.ts';
+/** Returns the names of hosts by their IDs. */
 export { hostNames } from '../member/host-names.ts';
-export { idleScale } from '../base/idle-scale.ts';
-export { hasHeardFromOthers } from '../member/first-contact.ts';
-export type { CommittedPlan, EditSession, NodeApi, PastEdit } from '../node-api.ts';
-export { isoOf } from '../base/format-time.ts';
-export type { Clock, Crypto, KeyPair, Log, LoggedEvent, Storage } from '../base/ports.ts';
+/** Returns what a host reports about itself. */
+export { hostFactOf } from '../health/state/host-rows.ts';
+/** Lists the hosts that form the quorum. */
+export { reportedVoters } from '../exclusive/reported-leases.ts';
+/** Returns why a host gets no new work, if so. */
+export { withheldOn } from '../plan/withheld.ts';
+/** Lists the alerts that the hosts have raised. */
+export { alertsOfAll } from '../health/alerts/alert.ts';
+/** Whether plans need a second operator's approval. */
+export { isApprovalOn } from '../operations/planning/approval.ts';
+/** Returns the next time of a cron schedule. */
+export { nextRunMs } from '../exclusive/jobs/due-run.ts';

@@ -1,33 +1,44 @@
-/** Implements commands: parameters, permissions, waiting, and calls to other hosts. */
-export { askHosts, withTimeout } from '../operations/ask-hosts.ts';
-export {
-  callOf,
-  type AnswerTo,
-  type Call,
-  type CallName,
-  type CallParams,
-  type TypedCall,
-} from '../commands/call.ts';
-export type { Control, InitRequest } from '../operations/cluster/lifecycle.ts';
-export {
-  assertCanActIn,
-  assertExists,
-  assertLatest,
-  forbidden,
-  mayView,
-} from '../operations/environments/access.ts';
-export { findHost, idPrefixCharsMin, nearestHost, runOn } from '../operations/find-host.ts';
-export { handle, type ParamsOf } from '../operations/handle.ts';
-export { notFound, onlyMatch } from '../base/only-match.ts';
-export { reportStep } from '../operations/progress.ts';
-export { parseTime, timeParam } from '../operations/time-param.ts';
+/** Implements commands in the daemon. */
+
+/** Implements a command. */
+export { handle } from '../operations/handle.ts';
+/** The validated parameters of a command. */
+export type { ParamsOf } from '../operations/handle.ts';
+/** A command with its implementation. */
+export type { Operation } from '../operations/operation.ts';
+/** The caller, the node and the timers of a call. */
+export type { OperationContext } from '../operations/operation.ts';
+/** What an operation may do on this host. */
 export type { HostTools } from '../operations/tools.ts';
-export { until, waitAtMost } from '../operations/until.ts';
-export {
-  assertLevelEverywhere,
-  permissionList,
-  type PermissionFlags,
-} from '../operations/operators/permission-list.ts';
-export { makeClient } from '../cli/client.ts';
-export { isHome, selfHost } from '../member/self.ts';
-export type { TypedClient } from '../commands/client.ts';
+/** Returns the node of a call, or throws if the host is in no cluster. */
+export { nodeOf } from '../operations/operation.ts';
+/** Like `nodeOf`, but also throws on a host that was removed. */
+export { memberOf } from '../operations/operation.ts';
+/** Returns the caller's login, or throws. */
+export { sessionOf } from '../operations/operation.ts';
+/** Returns the name of a caller who may approve. */
+export { approverOf } from '../operations/planning/approval.ts';
+/** The parameters that `editFlags` add. */
+export type { EditOptions } from '../operations/planning/planning.ts';
+/** Writes an edit and commits its plan, with `--dry-run`, `--wait` and undo. */
+export { editAndPlan } from '../operations/planning/planning.ts';
+/** Writes an edit that needs no plan. */
+export { editDocument } from '../operations/edit-document.ts';
+/** Validates an edit without writing it. */
+export { tryDocument } from '../operations/edit-document.ts';
+/** Generates IDs for new objects. */
+export { objectIds } from '../operations/object-ids.ts';
+/** Throws unless a role exists. */
+export { assertRole } from '../operations/environments/edit-settings.ts';
+/** Returns the writes that create a role. */
+export { newRolePuts } from '../operations/hosts/first-role.ts';
+/** Builds a typed call of any operation. */
+export { callOf } from '../commands/call.ts';
+/** The parameters of an operation, by its name. */
+export type { CallParams } from '../commands/call.ts';
+/** Makes a call on another host. */
+export { runOn } from '../operations/find-host.ts';
+/** Makes a call on several hosts, and lists those that do not answer. */
+export { askHosts } from '../operations/ask-hosts.ts';
+/** Waits until a condition holds, or its time is up. */
+export { pollUntil } from '../operations/until.ts';

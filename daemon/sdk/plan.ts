@@ -1,22 +1,8 @@
-/** Placement, rendering and the explanation of plans. Everything here is deterministic. */
-export { adviceToRemoveHost } from '../plan/explain/advice.ts';
+/** For `plan.ts`, which must be pure. */
+
+/** Declares a plugin's part of plans and of each host's desired state. */
+export { definePlanHooks } from '../plan/plan-hooks.ts';
+/** What `render` gets. */
+export type { RenderContext } from '../plan/plan-hooks.ts';
+/** Describes which of a plugin's objects a plan changes. */
 export { explainObjects } from '../plan/explain/named-objects.ts';
-export type { PlannedService } from '../plan/explain/planned-services.ts';
-export { changedFields } from '../plan/explain/version-diff.ts';
-export { contentOf, renderWithSecrets } from '../plan/files/file-content.ts';
-export { rolesOfHost, secretsByRole, secretsOfHost } from '../plan/files/host-secrets.ts';
-export { namesIn } from '../plan/files/liquid.ts';
-export { listsFor, listWarnings } from '../plan/files/member-lists.ts';
-export { usersOf } from '../plan/files/planned-files.ts';
-export { givenToHosts } from '../plan/files/render-files.ts';
-export { ValueResolver } from '../plan/files/resolve-values.ts';
-export { hostPaths } from '../plan/host-paths.ts';
-export { plannedCount } from '../plan/placement/capacity.ts';
-export { hasInventory, isEligible, missingRoleReason } from '../plan/placement/eligibility.ts';
-export { LoadedHosts, passedOver } from '../plan/placement/loaded-hosts.ts';
-export { keyOf } from '../plan/placement/order.ts';
-export type { LiveInstance } from '../plan/render/render-input.ts';
-export { isJob, isRoutable } from '../plan/render/render-settings.ts';
-export { reportedInstances } from '../plan/reported.ts';
-export { imageOf, previousVersionsOf, rolloutOf } from '../plan/rollout/rollout-records.ts';
-export { revisionOf } from '../plan/rollout/revisions.ts';

@@ -7,7 +7,7 @@ import { parseAs, type Parsed } from '../../crdt/shapes.ts';
 import { PluginError, type StatePlace } from '../../plugins/api.ts';
 import { writeFileAtomic } from './atomic-file.ts';
 import { oneAtATime } from '../base/one-at-a-time.ts';
-import { reasonOf } from '../base/error-reason.ts';
+import { reasonOf } from '../base/errors.ts';
 
 export interface StateDefinition<State> {
   /** The path below the state directory. */

@@ -1,5 +1,16 @@
 /** Commands for managing accounts and logging in to hosts. */
+import type { AccountRow, OpenSessions, SshTarget } from './operations/answers.ts';
+import { firstOf } from '../../crdt/listed.ts';
 import {
+  booleanFlag,
+  editsConfiguration,
+  confirmDryRun,
+  editFlags,
+  hostArg,
+  readOnlyAccess,
+  stringFlag,
+  stringsFlag,
+  recordTable,
   command,
   section,
   typed,
@@ -7,20 +18,7 @@ import {
   planLines,
   type ViewContext,
 } from '../../daemon/sdk/commands.ts';
-import {
-  booleanFlag,
-  changes,
-  confirmDryRun,
-  editFlags,
-  hostArg,
-  reads,
-  stringFlag,
-  stringsFlag,
-} from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import type { AccountRow, OpenSessions, SshTarget } from './operations/answers.ts';
-import { firstOf } from '../../crdt/listed.ts';
-import { recordTable } from '../../daemon/commands/layout.ts';
+import type { EditAnswer } from '../../daemon/sdk/basics.ts';
 
 const nameArg = { name: 'NAME', param: 'name', complete: 'account', min: 1, max: 200 } as const;
 
@@ -30,7 +28,7 @@ const roleFlag = stringFlag('role', 'ROLE', 'Limit the account to the hosts with
 });
 
 const edits = {
-  ...changes,
+  ...editsConfiguration,
   access: 'admin',
   view: accountChanged,
 } as const;
@@ -38,7 +36,7 @@ const edits = {
 export default section('hosts', {
   'account ls': command({
     summary: 'List accounts, their SSH keys and their state on the hosts',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis account ls'],
     answer: typed<readonly AccountRow[]>(),
     view: accountTable,
@@ -102,7 +100,7 @@ export default section('hosts', {
   }),
   'account sessions': command({
     summary: "List a user's open SSH sessions on this host; other hosts call this",
-    ...reads,
+    ...readOnlyAccess,
     access: 'admin',
     positionals: [nameArg],
     answer: typed<OpenSessions>(),
@@ -112,7 +110,7 @@ export default section('hosts', {
     summary: 'Log in to a host with SSH, or run a command on it',
     about:
       "Runs the local `ssh` with the host's address, and exits with its exit code. Write USER@HOST to choose the user, which defaults to the account named like your operator, if there is one.",
-    ...reads,
+    ...readOnlyAccess,
     positionals: [
       hostArg,
       { name: 'CMD', param: 'cmd', isRest: true, isOptional: true, only: 'cli' },

@@ -1,6 +1,6 @@
-import { definePlugin } from '../../daemon/process/plugin.ts';
 import { accountsPlugin } from './host/plugin.ts';
 import { accountOperations } from './operations/accounts.ts';
+import { definePlugin } from '../../daemon/sdk/daemon.ts';
 
 export default definePlugin({
   operations: () => accountOperations,

@@ -1,10 +1,10 @@
 /** Makes accounts take part in `apply --wait`, `history undo --wait`, `leave` and `operator rm`. */
 import { commandSource } from '../../crdt/kinds/object.ts';
-import { nodeOf } from '../../daemon/operations/operation.ts';
-import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { accountsOnHosts, waitForAccounts } from './operations/hosts.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { isOnHost } from './schema/kind.ts';
+import { nodeOf } from '../../daemon/sdk/operations.ts';
+import { defineHooks } from '../../daemon/sdk/hooks.ts';
 
 export default defineHooks({
   waitUntilReady: (context, { accounts = [] }, timeoutMs) => {

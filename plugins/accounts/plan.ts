@@ -2,9 +2,9 @@
 import { missingRoleAdvice } from '../../crdt/held-hosts.ts';
 import { count, firstOf, listed } from '../../crdt/listed.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { keyLabel, storedKeys } from './schema/keys.ts';
 import { describeHosts, isOnHost, type Account } from './schema/kind.ts';
+import { definePlanHooks } from '../../daemon/sdk/plan.ts';
 
 export default definePlanHooks({
   render: ({ self, committed: { inputs } }) => {

@@ -1,21 +1,24 @@
 /** Commands for managing the floating addresses of roles and the static address of a host. */
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
+import type { FloatingAddressRow } from './service.ts';
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   confirmDryRun,
   dryRunFlag,
   durationFlag,
   editFlags,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
   waitTimeLimitMs,
-} from '../../daemon/commands/flags.ts';
-import { table } from '../../daemon/commands/layout.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import type { FloatingAddressRow } from './service.ts';
+  formatTable,
+  command,
+  section,
+  typed,
+  editView,
+} from '../../daemon/sdk/commands.ts';
+import type { EditAnswer } from '../../daemon/sdk/basics.ts';
 
 export interface StaticIpAnswer {
   /** The actions that were taken, or that a dry run would take. */
@@ -29,13 +32,13 @@ const roleArg = { name: 'ROLE', param: 'role', complete: 'role', isName: true } 
 const floating = section('sites', {
   'address ls': command({
     summary: 'List floating addresses and the hosts that hold them',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis address ls'],
     answer: typed<readonly FloatingAddressRow[]>(),
     view: (rows, { style }) =>
       rows.length === 0
         ? 'No role has a floating address. Add one with `trellis address set ROLE ADDRESS`.'
-        : table(
+        : formatTable(
             ['ADDRESS', 'ROLE', 'HOST', 'STATE', 'DETAILS'],
             rows.flatMap(({ address, role, hosts }) =>
               hosts.length === 0
@@ -49,7 +52,7 @@ const floating = section('sites', {
     summary: 'Give a role a floating IP address',
     about:
       "One of the role's hosts holds the address, and another takes over if that host fails or is drained. Choose an unused address in the hosts' network.",
-    ...changes,
+    ...editsConfiguration,
     access: 'admin',
     positionals: [roleArg, { name: 'ADDRESS', param: 'address', max: 100 }],
     flags: [
@@ -64,16 +67,16 @@ const floating = section('sites', {
     examples: ['trellis address set edge 192.0.2.10'],
     audited: ['address', 'hook'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
   }),
   'address rm': command({
     summary: "Remove a role's floating address",
-    ...changes,
+    ...editsConfiguration,
     positionals: [roleArg],
     flags: [...editFlags],
     examples: ['trellis address rm edge --yes'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
 });

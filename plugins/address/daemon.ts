@@ -1,12 +1,12 @@
 import { join } from 'node:path';
-import { setFloatingAddresses } from '../../daemon/sdk/network.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
-import { definePlugin } from '../../daemon/process/plugin.ts';
 import commands from './commands.ts';
 import { recordedAddresses, RunningAddresses } from './host/plugin.ts';
 import { addressOperations } from './operations.ts';
 import { addressTopic } from './schema/status.ts';
 import { setStaticIp } from './static/operation.ts';
+import { definePlugin } from '../../daemon/sdk/daemon.ts';
+import { setFloatingAddresses } from '../../daemon/sdk/system.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
 
 export default definePlugin({
   operations: (tools) => [

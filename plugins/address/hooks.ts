@@ -1,8 +1,8 @@
 /** Reports addresses without exactly one holder, and makes addresses take part in `apply`. */
-import { invalid } from '../../daemon/base/errors.ts';
-import { nodeOf } from '../../daemon/operations/operation.ts';
-import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { addressRows, holderProblem, addressConflicts, waitForHolders } from './status.ts';
+import { invalid } from '../../daemon/sdk/basics.ts';
+import { nodeOf } from '../../daemon/sdk/operations.ts';
+import { defineHooks } from '../../daemon/sdk/hooks.ts';
 
 export default defineHooks({
   checks: [

@@ -2,15 +2,21 @@
 import { addressFault, addressHookFault } from '../../crdt/kinds/role.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import type { Role } from '../../crdt/objects.ts';
-import { invalid, refuse } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import { handle, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
-import { assertRole, editAndPlan, newRolePuts, objectIds } from '../../daemon/sdk/edits.ts';
-import { nodeOf } from '../../daemon/operations/operation.ts';
-import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import commands from './commands.ts';
 import { addressRows, addressConflicts, waitForHolders } from './status.ts';
+import { invalid, refuse, notFound, type EditAnswer } from '../../daemon/sdk/basics.ts';
+import {
+  nodeOf,
+  handle,
+  assertRole,
+  editAndPlan,
+  newRolePuts,
+  objectIds,
+  type Operation,
+  type OperationContext,
+  type ParamsOf,
+} from '../../daemon/sdk/operations.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export const addressOperations: readonly Operation[] = [
   handle(commands['address ls'], (context, given) => addressRows(nodeOf(context, given))),

@@ -3,11 +3,11 @@ import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { definePlanHooks, type RenderContext } from '../../daemon/plan/plan-hooks.ts';
 import { floatingRoles, type FloatingRole } from './service.ts';
 import { addressTopic, type DesiredAddress, unreported } from './schema/status.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { Topic } from '../../crdt/facts/topic.ts';
+import { definePlanHooks, type RenderContext } from '../../daemon/sdk/plan.ts';
 
 export default definePlanHooks({
   render: (context) => {

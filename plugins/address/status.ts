@@ -1,13 +1,12 @@
 /** Reads from the hosts' published status who holds each address, and whether an address is free. */
 import { listed } from '../../crdt/listed.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
 import { addressTopic, unreported, addressesMax } from './schema/status.ts';
 import { floatingRoles, type FloatingAddressRow } from './service.ts';
 import type { Role } from '../../crdt/objects.ts';
-import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { until } from '../../daemon/sdk/operations.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { objectRefs, type Symptom } from '../../daemon/sdk/hooks.ts';
+import { nodeOf, pollUntil, type OperationContext } from '../../daemon/sdk/operations.ts';
+import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export function addressRows(node: NodeApi): readonly FloatingAddressRow[] {
   const inputs = node.committedPlan()?.inputs;
@@ -88,7 +87,7 @@ export async function waitForHolders(
       (row) => names.includes(row.role) && row.hosts.length > 0 && holderProblem(row) !== null,
     );
   if (pending() === undefined) return;
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => (pending() === undefined ? true : null),
     timedOut: () => ({

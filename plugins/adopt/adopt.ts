@@ -1,12 +1,7 @@
 /** `trellis adopt`. The project's storage waits for its data until one edit initializes it and adds the services. */
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError, refuse } from '../../daemon/base/errors.ts';
+import { ClusterError, refuse, reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { apply, applyParsed, describeDifference, parse } from '../../daemon/sdk/apply.ts';
-import { callOf, selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
-import { formatReason, protectionOf } from '../../daemon/sdk/findings.ts';
-import { worldOf } from '../../daemon/sdk/leases.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import { isProxy } from './proxy.ts';
 import { formatBytes } from '../../daemon/base/sizes.ts';
@@ -22,12 +17,23 @@ import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { beginLeaf } from '../../crdt/kinds/storage.ts';
 import { shellQuote } from '../../crdt/text.ts';
-import { isApprovalOn, viewAfter } from '../../daemon/sdk/edits.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { detached } from './import-dir.ts';
 import { directoriesOnHost, pinningPaths } from './mounts.ts';
 import { assertDataIsHere, showsFailure } from './rollback-rules.ts';
 import { restoreAbandoned, abandonData, storedPaths } from './earlier-data.ts';
+import { apply, applyParsed } from '../../daemon/operations/desired/run-apply.ts';
+import { describeDifference } from '../../daemon/commands/views/project-report.ts';
+import { parse } from '../../daemon/operations/desired/compare-file.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { selfHost } from '../../daemon/member/self.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
+import { formatReason } from '../../daemon/answers/protection.ts';
+import { protectionOf } from '../../daemon/health/protection/protection.ts';
+import { worldOf } from '../../daemon/health/state/lease-view.ts';
+import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
+import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
 
 type ApplyParams = Parameters<typeof apply>[1];
 

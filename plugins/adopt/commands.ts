@@ -5,12 +5,12 @@ import {
   dryRunFlag,
   mutation,
   projectArg,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
 } from '../../daemon/commands/flags.ts';
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import type { Candidate, CopyStepAnswer, HostDirectories, Outcome } from './answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
 
 /** These commands read and write any path of a host. */
 const movesData = {
@@ -70,7 +70,7 @@ export default section('desired state', {
   }),
   'project adoptable': command({
     summary: 'List the Docker Compose projects on this host',
-    ...reads,
+    ...readOnlyAccess,
     otherEnv: 'refuse',
     answer: typed<readonly Candidate[]>(),
   }),
@@ -99,7 +99,7 @@ export default section('desired state', {
   }),
   'project host-dirs': command({
     summary: 'List the host directories that pin a project, and those that it has imported',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [projectArg],
     answer: typed<HostDirectories>(),
   }),

@@ -3,13 +3,13 @@ import { z } from 'zod';
 import { importedDirectories } from '../../crdt/compose/imported-paths.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
-import { servicesOfProject } from '../../daemon/sdk/services.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import commands from './commands.ts';
 import { Journal, journalKey } from './journal.ts';
 import { importableDirectories } from './mounts.ts';
 import { composeLabel, composeProjects, inspectContainers } from './originals.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
 
 export default definePlugin({
   operations: (tools) => [

@@ -5,12 +5,9 @@ import { dirname, isAbsolute, join } from 'node:path';
 import { isAtOrBelow } from '../../crdt/files/names.ts';
 import { refTo } from '../../crdt/files/secrets.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
-import { refuse } from '../../daemon/base/errors.ts';
+import { refuse, reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { changeServices, workPuts } from '../../daemon/sdk/apply.ts';
-import { selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { secretSource } from '../api.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { formatBytes } from '../../daemon/base/sizes.ts';
 import { primariesOf } from '../storage/service.ts';
 import type { Outcome } from './answers.ts';
@@ -22,15 +19,20 @@ import { envLine, standalone, type Standalone } from './standalone.ts';
 import { assertUnshared } from './survey.ts';
 import { unpack } from '../shared/unpack.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
-import { isApprovalOn } from '../../daemon/sdk/edits.ts';
-import { activeRollouts, servicesOfProject } from '../../daemon/sdk/services.ts';
-import { findStorage } from '../../daemon/sdk/storage.ts';
 import { writeFileAtomic } from '../../daemon/system/atomic-file.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { writeByRename } from '../shared/managed-file.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
 import { rightsOf } from '../../crdt/compose/secrets/mounts.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { changeServices, workPuts } from '../../daemon/operations/services/service-change.ts';
+import { selfHost } from '../../daemon/member/self.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
+import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
+import { activeRollouts } from '../../daemon/health/services/rollout-progress.ts';
+import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
+import { findStorage } from '../../daemon/health/state/replicas.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export async function eject(
   context: OperationContext,

@@ -5,8 +5,8 @@ import { shellQuote } from '../../crdt/text.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
-import { viewAfter } from '../../daemon/sdk/edits.ts';
 import { bindMounts } from './mounts.ts';
+import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
 
 export default defineHooks({
   beforeEdit: (context, edit) => {

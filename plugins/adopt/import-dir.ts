@@ -14,15 +14,8 @@ import type { HostView } from '../../crdt/model.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { shellQuote } from '../../crdt/text.ts';
-import { refuse } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { refuse, reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { changeServices, waitForServices, workPuts } from '../../daemon/sdk/apply.ts';
-import { isApprovalOn } from '../../daemon/sdk/edits.ts';
-import { callOf, runOn } from '../../daemon/sdk/operations.ts';
-import { servicesOfProject } from '../../daemon/sdk/services.ts';
-import { findStorage } from '../../daemon/sdk/storage.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { formatBytes } from '../../daemon/base/sizes.ts';
 import { primariesOf } from '../storage/service.ts';
 import type { CopyStepAnswer, Outcome } from './answers.ts';
@@ -36,7 +29,14 @@ import {
   type ImportRequest,
 } from './import-rules.ts';
 import { pinningPaths } from './mounts.ts';
-import { envDoc } from '../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../daemon/node-api.ts';
+import { changeServices, workPuts } from '../../daemon/operations/services/service-change.ts';
+import { waitForServices } from '../../daemon/operations/services/waiting.ts';
+import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
+import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
+import { findStorage } from '../../daemon/health/state/replicas.ts';
 
 interface Import {
   readonly storage: Storage;

@@ -17,7 +17,6 @@ import type { Service } from '../../crdt/objects.ts';
 import { isSystemPath } from '../../crdt/privileges/host-paths.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
 import { refuse } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
 import { orNull } from '../../daemon/base/system-calls.ts';
 import {
@@ -27,6 +26,7 @@ import {
   pinningPaths,
   storedMounts,
 } from './mounts.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export interface ImportRequest {
   readonly project: string;

@@ -9,8 +9,6 @@ import {
 } from '../../crdt/compose/imported-paths.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { selfHost } from '../../daemon/sdk/operations.ts';
-import { findStorage } from '../../daemon/sdk/storage.ts';
 import { bytesIn } from '../../daemon/system/disk-usage.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
@@ -22,6 +20,8 @@ import { servicesOf } from './journal.ts';
 import { locate } from './import-rules.ts';
 import { inspectContainers, isManaged, type Container } from './originals.ts';
 import { assertUnshared } from './survey.ts';
+import { selfHost } from '../../daemon/member/self.ts';
+import { findStorage } from '../../daemon/health/state/replicas.ts';
 
 export interface Step {
   readonly step: 'measure' | 'copy' | 'finish' | 'measure-original' | 'quarantine';

@@ -9,19 +9,18 @@ import { isHostSpecific } from '../../crdt/compose/host-paths.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
-import { refuse } from '../../daemon/base/errors.ts';
+import { refuse, reasonOf } from '../../daemon/base/errors.ts';
 import type { Symptom } from '../../daemon/base/problem.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../api.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { defineState, StateFile } from '../../daemon/system/state.ts';
 import { bindMounts } from './mounts.ts';
 import { containerIds, originalShape, startOriginals } from './originals.ts';
-import { instanceRows } from '../../daemon/sdk/services.ts';
 import { statOf, writeByRename } from '../shared/managed-file.ts';
 import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
 import type { Service } from '../../crdt/objects.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { instanceRows } from '../../daemon/health/state/host-rows.ts';
 
 const entryShape = z.object({
   project: z.string(),

@@ -7,15 +7,13 @@ import type { ProxyFacts } from '../../crdt/compose/proxies/proxy-facts.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import {
-  projectDirectory,
-  readProject,
-  type ComposeClient,
-  type DesiredInput,
-} from '../../daemon/sdk/apply.ts';
-import { callOf, selfHost } from '../../daemon/sdk/operations.ts';
 import { composeLabel, type Container } from './originals.ts';
 import { assertOwnFile, withTrustedPaths } from './trusted-paths.ts';
+import { projectDirectory } from '../../daemon/cli/compose/project-directory.ts';
+import { readProject, type ComposeClient } from '../../daemon/compose/read-project.ts';
+import type { DesiredInput } from '../../daemon/compose/file-input.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { selfHost } from '../../daemon/member/self.ts';
 
 export const hintsName = 'trellis.hints.yaml';
 

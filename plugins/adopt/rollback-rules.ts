@@ -1,10 +1,12 @@
 /** Decides when an adopted project may return to its original containers, which have older data. */
 import { asClusterError, refuse } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { selfHost } from '../../daemon/sdk/operations.ts';
-import { isServiceHealthy, serviceStatuses } from '../../daemon/sdk/services.ts';
-import { newestReport, reportsOn, storageLease } from '../../daemon/sdk/storage.ts';
 import type { Storage } from '../../crdt/objects.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { selfHost } from '../../daemon/member/self.ts';
+import { isServiceHealthy } from '../../daemon/answers/health-classes.ts';
+import { serviceStatuses } from '../../daemon/health/services/service-rows.ts';
+import { newestReport, reportsOn } from '../../daemon/health/state/replicas.ts';
+import { storageLease } from '../../daemon/exclusive/storage-facts.ts';
 
 /** Whether an error shows that the services do not work. A timeout may be about another host or its load balancer. */
 export function showsFailure(node: NodeApi, services: readonly string[], error: unknown): boolean {

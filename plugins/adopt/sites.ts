@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { siteNameOf } from '../../crdt/compose/proxies/route.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { callOf } from '../../daemon/sdk/operations.ts';
 import { composeLabel, isManaged, type Container } from './originals.ts';
 import { hintsName, readFiles, type ProjectFiles, type Request } from './project-files.ts';
 import { declaredRoutes, factsOf, findProxy, isProxy, obstaclesTo } from './proxy.ts';
+import { callOf } from '../../daemon/commands/call.ts';
 
 /** Reads the project with its sites, and returns the proxies to stop. `all` is null if the proxy must stay. */
 export async function withSites(

@@ -4,8 +4,6 @@ import { firstOf } from '../../crdt/listed.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { runtimeOf } from '../../daemon/sdk/images.ts';
-import { callOf, notFound, selfHost } from '../../daemon/sdk/operations.ts';
 import { changesIn, recreateAdvice, sourcesOf, withCurrentImageId } from './compare.ts';
 import type { Sources } from './copy.ts';
 import {
@@ -27,6 +25,10 @@ import { hostPathOfPart } from '../../crdt/compose/imported-paths.ts';
 import { assertOnlyUser, importedMountPuts, locate } from './import-rules.ts';
 import { directoriesOnHost } from './mounts.ts';
 import { storedPaths } from './earlier-data.ts';
+import { runtimeOf } from '../../daemon/operations/images/image.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { notFound } from '../../daemon/base/only-match.ts';
+import { selfHost } from '../../daemon/member/self.ts';
 
 export interface Survey {
   readonly request: Request;

@@ -1,19 +1,20 @@
 /** Commands for backup repositories and for backups of storage. */
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   confirmDryRun,
   dryRunFlag,
   editFlags,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
 } from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type * as Answers from './answers.ts';
 import { restoreCommands } from './restore/commands.ts';
 import * as views from './cli/views.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { editView } from '../../daemon/commands/views/edits.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 const timeLimitMs = 7 * 86_400_000;
 
@@ -36,7 +37,7 @@ const passwordParam = {
 const own = section('desired state', {
   'repository ls': command({
     summary: 'List backup repositories and the state of their backups',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis repository ls'],
     answer: typed<readonly Answers.RepositoryRow[]>(),
     view: views.repositoryTable,
@@ -45,7 +46,7 @@ const own = section('desired state', {
     summary: 'Add a restic repository for backups, and create it if it does not exist',
     about:
       'URL is s3:https://HOST/BUCKET/PATH, sftp:USER@HOST:/PATH or an absolute directory. Store the password and the credentials with `trellis secret put` first. Run the command again to change the options of a repository.',
-    ...changes,
+    ...editsConfiguration,
     access: 'admin',
     positionals: [nameArg, { name: 'URL', param: 'url', max: 2_000 }],
     flags: [
@@ -81,7 +82,7 @@ const own = section('desired state', {
     summary: 'Create a repository that a file declares, or test the access to it',
     about:
       'A name refers to one repository, which Trellis recognizes by its ID. If that repository is missing, or another one has taken its place, this command changes nothing without --replace. It never deletes backups.',
-    ...changes,
+    ...editsConfiguration,
     access: 'admin',
     positionals: [nameArg],
     flags: [
@@ -102,7 +103,7 @@ const own = section('desired state', {
   }),
   'repository identify': command({
     summary: 'Report which repository this host has at a location; other hosts call this',
-    ...reads,
+    ...readOnlyAccess,
     access: 'admin',
     timeLimitMs: 900_000,
     positionals: [nameArg],
@@ -110,18 +111,18 @@ const own = section('desired state', {
   }),
   'repository rm': command({
     summary: 'Remove a repository from the configuration, and keep its backups',
-    ...changes,
+    ...editsConfiguration,
     access: 'admin',
     positionals: [nameArg],
     flags: editFlags,
     examples: ['trellis repository rm nas'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
   'repository test-password': command({
     summary: 'Test a password, or a stored version of it, on this host; other hosts call this',
-    ...reads,
+    ...readOnlyAccess,
     access: 'operator',
     positionals: [nameArg],
     flags: [
@@ -172,7 +173,7 @@ const own = section('desired state', {
   }),
   'backup ls': command({
     summary: 'List the backups in the repositories, including those of other clusters',
-    ...reads,
+    ...readOnlyAccess,
     timeLimitMs: 900_000,
     positionals: [{ ...storageArg, isOptional: true }],
     flags: [

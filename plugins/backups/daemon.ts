@@ -7,7 +7,6 @@ import { backupsKey } from './service.ts';
 import { lacks, unavailable } from './tasks/identity.ts';
 import { backupsTopic, deployedRepository } from './tasks/status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { handle, selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { restoreCommands } from './restore/commands.ts';
 import { invalid } from '../../daemon/base/errors.ts';
 import {
@@ -21,6 +20,9 @@ import commands from './commands.ts';
 import { parsePassword } from './credentials.ts';
 import { failure } from './restic/errors.ts';
 import { optionsOf } from './operations/forward.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { selfHost } from '../../daemon/member/self.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
 
 /** restic retries an unreachable server for many minutes. */
 const testMsMax = 45_000;

@@ -1,9 +1,7 @@
 /** Reports backups and checks that run, fail or are overdue, and keeps `apply` from removing what they need. */
 import { count } from '../../crdt/listed.ts';
 import { refuse } from '../../daemon/base/errors.ts';
-import { good, warn, type CheckResult } from '../../daemon/sdk/health.ts';
 import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { PluginError } from '../api.ts';
@@ -12,6 +10,8 @@ import { secretsOf } from './schema/kind.ts';
 import { isDirectory } from './schema/location.ts';
 import { hostNames } from './tasks/identity.ts';
 import { identityOf, pauseMessage, taskStates, tasksOf, type TaskState } from './tasks/status.ts';
+import { good, warn, type CheckResult } from '../../daemon/health/check-result.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 /** The retention needs the repository to itself, so it may have to wait a few hours for other backups. */
 const expireFailuresMax = 6;

@@ -1,6 +1,6 @@
 /** Describes the changes to repositories in a plan. */
-import { explainObjects } from '../../daemon/sdk/plan.ts';
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
+import { explainObjects } from '../../daemon/plan/explain/named-objects.ts';
 
 export default definePlanHooks({
   explain: (before, after) =>

@@ -12,8 +12,8 @@ import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, unverifiedHost, type Location } from './schema/location.ts';
 import { lackingLast } from './tasks/identity.ts';
 import { identityOf, tasksOf } from './tasks/status.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { callOf } from '../../daemon/sdk/operations.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { callOf } from '../../daemon/commands/call.ts';
 
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 

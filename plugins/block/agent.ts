@@ -5,11 +5,8 @@ import { z } from 'zod';
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
-import { resolveProfile } from '../../daemon/sdk/leases.ts';
-import { sendRequest, serveRequests } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { PluginContext } from '../api.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import type { Eligibility, LeasedStorage } from '../storage-api.ts';
 import type { OpenCopy } from './attachment.ts';
 import { InitiatorSupport } from './host/initiator-support.ts';
@@ -27,13 +24,16 @@ import {
 } from './records.ts';
 import { portalAddress, volumeStorage } from './status.ts';
 import { makeMountPoint, detach, type VolumeUse, VolumeUser, volumeState } from './volume-user.ts';
-import { rootVolumeFile } from '../../daemon/sdk/store.ts';
 import { linkTargets } from '../../crdt/levels.ts';
 import { readState } from '../../daemon/system/state.ts';
 import type { Symptom } from '../../daemon/base/problem.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
-import { storageLease } from '../../daemon/sdk/storage.ts';
 import { unlessBug } from '../../daemon/base/system-calls.ts';
+import { resolveProfile } from '../../daemon/lease/profiles.ts';
+import { sendRequest, serveRequests } from '../../daemon/net/requests.ts';
+import { rootVolumeFile } from '../../daemon/base/paths.ts';
+import { storageLease } from '../../daemon/exclusive/storage-facts.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 const [requestMs, flushMs] = [5_000, 120_000];
 /** The time that a takeover has after the lease has expired, before writes may go on without a lost copy. */

@@ -1,11 +1,10 @@
 /** Commands for pools and iSCSI volumes. */
-import { command, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   confirmDryRun,
   dryRunFlag,
   hostArg,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   timeoutFlag,
   waitFlag,
@@ -13,6 +12,8 @@ import {
 import { recordTable } from '../../daemon/commands/layout.ts';
 import type { BlockAnswer, PoolList } from './answers.ts';
 import { formatCopy, formatSize } from './format.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import type { ViewContext } from '../../daemon/commands/terminal.ts';
 
 const dayMs = 86_400_000;
 const acts = {
@@ -67,7 +68,7 @@ function poolsView({ pools, volumes }: PoolList, { style }: ViewContext): string
 export default section('experimental', {
   'pool ls': command({
     summary: 'List pools, and the iSCSI volumes in them with the state of each copy',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis pool ls'],
     answer: typed<PoolList>(),
     view: poolsView,

@@ -2,9 +2,7 @@
 import { listed } from '../../crdt/listed.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { type Symptom, objectRefs } from '../../daemon/base/problem.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { until } from '../../daemon/sdk/operations.ts';
 import type { IscsiVolumeRow } from './answers.ts';
 import { prepareApply } from './operations/volumes.ts';
 import { volumeProtection } from './protection.ts';
@@ -13,8 +11,10 @@ import { refuse } from '../../daemon/base/errors.ts';
 import { soleVolumeCopies } from './sole-copies.ts';
 import { poolHost } from './records.ts';
 import { connect } from 'node:net';
-import { bad, good, type CheckResult, type NamedCheck } from '../../daemon/sdk/health.ts';
 import { iscsiPort } from './schema.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { pollUntil } from '../../daemon/operations/until.ts';
+import { bad, good, type CheckResult, type NamedCheck } from '../../daemon/health/check-result.ts';
 
 const [headerBytes, paddingBytes, timeoutMs] = [48, 8_000, 3_000];
 const loginOpcode = 0x43;
@@ -48,7 +48,7 @@ export default defineHooks({
     const names = storage.flatMap(({ name, driver }) => (driver === 'iscsi' ? name : []));
     const pending = () => names.find((name) => userOf(context.node!, name)?.isMounted !== true);
     if (names.length > 0)
-      await until(context, {
+      await pollUntil(context, {
         timeoutMs,
         check: () => pending() === undefined || null,
         timedOut: () => ({ what: `mounting volume ${pending()}`, todo: 'check `trellis pool ls`' }),

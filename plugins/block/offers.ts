@@ -2,13 +2,14 @@
 import { randomBytes } from 'node:crypto';
 import { count } from '../../crdt/listed.ts';
 import { reasonOf, refuse } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { callOf, runOn, type TypedCall } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { formatSize } from './format.ts';
 import type { Reservation } from './pool-server.ts';
 import { poolHost, type Volume, type VolumeCopy } from './records.ts';
 import { poolRows } from './status.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { callOf, type TypedCall } from '../../daemon/commands/call.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
 
 export function newId(): string {
   return randomBytes(6).toString('hex');

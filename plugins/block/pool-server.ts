@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { formatSize } from './format.ts';
 import { CopyGate } from './copy-gate.ts';
 import type { Targets } from './host/targets.ts';
@@ -18,6 +17,7 @@ import {
   type CopyState,
   type PoolRecord,
 } from './records.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 export interface Reservation {
   readonly pool: string;

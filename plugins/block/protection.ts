@@ -1,10 +1,11 @@
 /** The part of the protection verdict that depends on the copies of a service's volume. */
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { ProtectionReason } from '../../daemon/sdk/health.ts';
 import type { IscsiVolumeRow } from './answers.ts';
 import { blockFactOf } from './records.ts';
 import { lacksCopy, volumeRows } from './status.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { ProtectionReason } from '../../daemon/answers/protection.ts';
 
 type Reason = Omit<ProtectionReason, 'subject'>;
 

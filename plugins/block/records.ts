@@ -4,10 +4,10 @@ import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { volumeBytes } from '../../crdt/kinds/storage.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { parseAs, type Parsed } from '../../crdt/shapes.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { defineFact } from '../../crdt/facts/topic.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const copiesPerPoolMax = 256;
 /** Offers are rounded down to this, so that other writes to the disk do not change the status all the time. */

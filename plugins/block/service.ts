@@ -3,9 +3,7 @@ import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { volumeBytes } from '../../crdt/kinds/storage.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import { listed } from '../../crdt/listed.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import type { HostTools } from '../../daemon/sdk/operations.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { IscsiVolumeRow } from './answers.ts';
 import type { OpenCopy } from './attachment.ts';
@@ -25,6 +23,8 @@ import {
 import { iscsiPort } from './schema.ts';
 import { volumeRow, volumeRows } from './status.ts';
 import { refuse } from '../../daemon/base/errors.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
 
 /** Two system partitions, and room for Trellis and some images. */
 const rootBytesMin = 8 * 2 ** 30;

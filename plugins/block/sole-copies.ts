@@ -1,8 +1,8 @@
 /** Finds the volumes that would have no complete copy on an online host without a given host. */
 import type { HostView } from '../../crdt/model.ts';
-import type { CopySurvey, SoleCopy } from '../../daemon/sdk/storage.ts';
 import { blockRecords, blockTopic, noBlockFact, type BlockFact, type Volume } from './records.ts';
 import { isNeeded } from './status.ts';
+import type { CopySurvey, SoleCopy } from '../../daemon/operations/data/copy-survey.ts';
 
 export async function soleVolumeCopies(
   host: HostView,

@@ -3,10 +3,11 @@ import { memoized } from '../../crdt/memoized.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { hostPaths } from '../../daemon/sdk/plan.ts';
 import type { VolumeCopyRow, PoolRow, IscsiVolumeRow } from './answers.ts';
 import { blockFactOf, blockRecords, poolHost, type Volume, type VolumeReport } from './records.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { hostPaths } from '../../daemon/plan/host-paths.ts';
 
 const storageIn = memoized(({ storage = [] }: PlanInputs) =>
   storage.filter(({ driver }) => driver === 'iscsi'),

@@ -2,7 +2,6 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, realpath, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { runSlow } from '../shared/run-slow.ts';
 import { Attachment, type AttachmentParts } from './attachment.ts';
 import type { RaidArray } from './host/raid-array.ts';
@@ -12,6 +11,7 @@ import { resolveLinks } from '../shared/resolve-links.ts';
 import { z } from 'zod';
 import { defineState, StateFile } from '../../daemon/system/state.ts';
 import type { Timers } from '../timers.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 export interface VolumeUse extends Omit<AttachmentParts, 'array' | 'history'> {
   readonly name: string;

@@ -1,9 +1,9 @@
 /** What scaling and renting have in common: when they apply, and the plan that they start from. */
 import { memoized } from '../../crdt/memoized.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { Service, Role, Provider } from '../../crdt/objects.ts';
 import type { EnvView } from '../../crdt/model.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const scaledServices = memoized(({ services }: PlanInputs): readonly Service[] =>
   services.filter(

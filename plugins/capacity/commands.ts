@@ -1,21 +1,23 @@
-import { command, edited, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   editFlags,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
 } from '../../daemon/commands/flags.ts';
-import { table } from '../../daemon/commands/layout.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
+import { formatTable } from '../../daemon/commands/layout.ts';
 import type { CapacityAnswer } from './answers.ts';
 import { serviceCells, describeProvider, roleNotes } from './format.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { editView } from '../../daemon/commands/views/edits.ts';
+import type { ViewContext } from '../../daemon/commands/terminal.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 function capacityView({ services, roles }: CapacityAnswer, { style }: ViewContext): string {
   const cells = services.map(serviceCells);
   const titles = Object.keys(cells[0] ?? {}).map((one) => one.toUpperCase());
-  const parts = cells.length === 0 ? [] : [table(titles, cells.map(Object.values), style)];
+  const parts = cells.length === 0 ? [] : [formatTable(titles, cells.map(Object.values), style)];
   for (const role of roles) {
     const title = `role ${role.role}: ${describeProvider(role)}`;
     const machines = role.machines.map(
@@ -32,7 +34,7 @@ export default section('services', {
     summary: 'Move one instance to another host',
     about:
       'The instance is removed once its replacement is ready. The command asks for confirmation unless the service has `relocatable: yes`.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ name: 'INSTANCE', param: 'instance', complete: 'service', max: 200 }],
     flags: [
       stringFlag('to', 'HOST', 'Host to move it to', { complete: 'host', isRequired: true }),
@@ -52,7 +54,7 @@ export default section('services', {
     summary: 'Give a service its own role, without restarting it',
     about:
       'The new role starts with the same hosts. The storage of the service, and other services that use it, move too. Afterward, update your file from `trellis export`.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ name: 'SERVICE', param: 'service', complete: 'service', max: 200 }],
     flags: [
       stringFlag('role', 'ROLE', "Name of the new role (default: the service's name)", {
@@ -62,11 +64,11 @@ export default section('services', {
     ],
     examples: ['trellis service split site --role blog'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
   }),
   'capacity show': command({
     summary: 'Show autoscaled services, and rented machines (experimental)',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis capacity show'],
     answer: typed<CapacityAnswer>(),
     view: capacityView,
@@ -100,7 +102,7 @@ export default section('services', {
   'capacity quote': command({
     summary:
       "Check a provider's settings on this host, and return the hourly price of all its machines",
-    ...changes,
+    ...editsConfiguration,
     access: 'admin',
     isMutation: false,
     withoutEnv: true,

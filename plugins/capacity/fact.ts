@@ -1,9 +1,9 @@
 /** The status that a host publishes while its environment uses autoscaling or a provider. */
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { optional } from '../../crdt/shapes.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const sampleMs = 15_000;
 

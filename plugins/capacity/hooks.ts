@@ -1,5 +1,4 @@
 /** Checks providers during `apply`, keeps rented machines from being forgotten, and reports problems. */
-import { callOf, isHome, runOn } from '../../daemon/sdk/operations.ts';
 import { describeProvider } from './format.ts';
 import { defineHooks, type OperationHooks } from '../../daemon/operations/operation-hooks.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
@@ -8,11 +7,15 @@ import { managersOf } from './operations.ts';
 import { ClusterError, asClusterError, invalid } from '../../daemon/base/errors.ts';
 import { rentingProblems, rentingRoles } from './status.ts';
 import { demands } from './scaling/demand.ts';
-import { envMembers, regularMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { listed, count } from '../../crdt/listed.ts';
 import { isRented, providerKey } from '../../crdt/rented-hosts.ts';
 import { providerRoles } from './automation.ts';
 import type { Provider } from '../../crdt/objects.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { isHome } from '../../daemon/member/self.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
+import { envMembers, regularMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 function refuseWhileRenting(node: NodeApi, role: string, action: string): void {
   const hosts = envMembers(node).filter((host) => isRented(host) && host.roles.includes(role));

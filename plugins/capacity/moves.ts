@@ -1,26 +1,30 @@
 /** Implements `service move` and `service split`. */
 import commands from './commands.ts';
-import { findHost, handle, until, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
-import {
-  findService,
-  isExclusive,
-  isInstanceReady,
-  liveInstances,
-} from '../../daemon/sdk/services.ts';
 import { ClusterError, refuse } from '../../daemon/base/errors.ts';
-import { editAndPlan, hostRolePut, newRolePuts, objectIds } from '../../daemon/sdk/edits.ts';
-import { keyOf, LoadedHosts, passedOver } from '../../daemon/sdk/plan.ts';
-import { instanceOf } from '../../daemon/sdk/storage.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { listed } from '../../crdt/listed.ts';
 import { sitesOf } from '../sites/service.ts';
+import { findHost } from '../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { pollUntil } from '../../daemon/operations/until.ts';
+import { notFound } from '../../daemon/base/only-match.ts';
+import { findService } from '../../daemon/operations/services/named-service.ts';
+import { isExclusive } from '../../daemon/health/services/service-rows.ts';
+import { isInstanceReady, liveInstances } from '../../daemon/health/state/live-instances.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { hostRolePut, newRolePuts } from '../../daemon/operations/hosts/first-role.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import { keyOf } from '../../daemon/plan/placement/order.ts';
+import { LoadedHosts, passedOver } from '../../daemon/plan/placement/loaded-hosts.ts';
+import { instanceOf } from '../../daemon/plan/data/volume-data.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 type Given<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 
@@ -105,7 +109,7 @@ async function waitForMove(
     what: `moving ${instance}`,
     todo: 'the move continues in the background; check `trellis ps`',
   });
-  await until(context, { timeoutMs, check, timedOut });
+  await pollUntil(context, { timeoutMs, check, timedOut });
 }
 
 function split(context: OperationContext, given: Given<'service split'>): Promise<EditAnswer> {

@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import commands from './commands.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { handle, type HostTools } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { nodeOf, sessionOf } from '../../daemon/operations/operation.ts';
 import { demands } from './scaling/demand.ts';
@@ -16,9 +15,12 @@ import { formatPrice } from './providers/provider.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import { grantsFor, isGrantorRemoved } from './renting/rentals.ts';
 import { hex, unhex } from '../../crdt/ids.ts';
-import { createInvite, createRevocation } from '../../daemon/sdk/trust.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import { capacityLevel } from '../../crdt/levels.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import { createInvite } from '../../daemon/trust/invites.ts';
+import { createRevocation } from '../../daemon/trust/revocations.ts';
 
 export const contextKey: PluginKey<HostContext> = 'capacity-context';
 

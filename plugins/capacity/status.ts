@@ -1,10 +1,11 @@
 /** Reports the rented machines of each role, from what the managing hosts publish. */
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { RentingRole, RentingStatus } from './answers.ts';
 import { providerRoles } from './automation.ts';
 import { factOf } from './fact.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import type { Symptom } from '../../daemon/base/problem.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 const unmanaged: RentingStatus = {
   price: '',

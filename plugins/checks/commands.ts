@@ -1,13 +1,4 @@
 /** Commands for the checks that hosts run. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import {
-  changes,
-  hostFlag,
-  maxFlag,
-  mutation,
-  reads,
-  stringFlag,
-} from '../../daemon/commands/flags.ts';
 import type {
   CheckAccepted,
   CheckDiff,
@@ -16,6 +7,17 @@ import type {
   CheckRunAnswer,
 } from './answers.ts';
 import { checkTable, diffTables, previewAccept, runResults } from './cli/views.ts';
+import {
+  editsConfiguration,
+  hostFlag,
+  maxFlag,
+  mutation,
+  readOnlyAccess,
+  stringFlag,
+  command,
+  section,
+  typed,
+} from '../../daemon/sdk/commands.ts';
 
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;
 /** A parameter named `host` would keep the call from being forwarded to another environment. */
@@ -25,7 +27,7 @@ export default section('looking', {
   'check ls': command({
     summary: 'List checks and their latest results, failures first',
     about: 'Define checks in the `checks` section of a file; see `trellis help file checks`.',
-    ...reads,
+    ...readOnlyAccess,
     flags: [onHost],
     examples: ['trellis check ls'],
     answer: typed<CheckList>(),
@@ -34,7 +36,7 @@ export default section('looking', {
   'check run': command({
     summary: 'Run a check now, or test a log check against a line',
     about: 'Exits with code 1 if the check does not pass on a host, or if the line does not match.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [nameArg],
     flags: [
       onHost,
@@ -51,7 +53,7 @@ export default section('looking', {
   }),
   'check diff': command({
     summary: 'Show accepted and current files, hardware or output side by side',
-    ...reads,
+    ...readOnlyAccess,
     access: 'admin',
     otherEnv: 'forward',
     timeLimitMs: 300_000,
@@ -90,7 +92,7 @@ export default section('looking', {
   }),
   'check probe': command({
     summary: 'Run a check on this host; other hosts call this',
-    ...changes,
+    ...editsConfiguration,
     otherEnv: 'refuse',
     positionals: [nameArg],
     answer: typed<CheckHostRow>(),

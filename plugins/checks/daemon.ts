@@ -1,10 +1,10 @@
 /** Runs checks on hosts. */
-import { definePlugin } from '../../daemon/process/plugin.ts';
 import { agentKey, CheckAgent } from './agent/agent.ts';
 import { checkOperations } from './operations.ts';
 import { checksTopic } from './report.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { listingsToKeep } from './status.ts';
+import { definePlugin } from '../../daemon/sdk/daemon.ts';
 
 export default definePlugin({
   operations: checkOperations,

@@ -5,8 +5,8 @@ import { hash32, pairWeight } from '../../crdt/hash32.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { builtIn, isBuiltIn, formsOf, type CheckForm, type CheckSpec } from './schema/kind.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export interface HostCheck extends CheckSpec {
   /** The key of the check's results. Configuring a built-in check keeps them. */

@@ -2,20 +2,6 @@
 import { hash } from 'node:crypto';
 import { listed } from '../../crdt/listed.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
-import { editDocument } from '../../daemon/sdk/edits.ts';
-import {
-  callOf,
-  findHost,
-  handle,
-  runOn,
-  selfHost,
-  until,
-  type HostTools,
-} from '../../daemon/sdk/operations.ts';
-import { isoOf } from '../../daemon/sdk/cluster.ts';
-import { memberOf } from '../../daemon/operations/operation.ts';
-import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { agentKey } from './agent/agent.ts';
 import { matchesText } from './agent/log-watch.ts';
 import {
@@ -39,6 +25,19 @@ import {
   statusOf,
   type HostResult,
 } from './status.ts';
+import { ClusterError, reasonOf, refuse, isoTime } from '../../daemon/sdk/basics.ts';
+import {
+  memberOf,
+  editDocument,
+  callOf,
+  runOn,
+  handle,
+  pollUntil,
+  type Operation,
+  type OperationContext,
+  type HostTools,
+} from '../../daemon/sdk/operations.ts';
+import { findHost, selfHost } from '../../daemon/sdk/cluster.ts';
 
 interface Selection {
   readonly name: string;
@@ -73,7 +72,7 @@ function hostRow({ host, result }: HostResult): CheckHostRow {
     reason: isOffline
       ? `the host is offline; last result: ${result.reason || state}`
       : result.reason,
-    ranAt: result.ranMs === 0 ? null : isoOf(result.ranMs),
+    ranAt: result.ranMs === 0 ? null : isoTime(result.ranMs),
     tookMs: result.tookMs,
     hasChanges: result.current !== result.accepted,
   };
@@ -158,7 +157,7 @@ function waitForResult(
   host: HostView,
   isNew: (result: HostResult['result']) => boolean,
 ): Promise<true> {
-  return until(context, {
+  return pollUntil(context, {
     timeoutMs: 20_000,
     check: () => isNew(reportOf(memberOf(context), host).results[id] ?? noResult) || null,
     timedOut: () => ({

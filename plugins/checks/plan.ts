@@ -1,12 +1,11 @@
 /** Describes changed checks in a plan, and keeps new work from hosts that have not passed a required check. */
 import { firstOf } from '../../crdt/listed.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { checksIn, isOnHost } from './definitions.ts';
 import { checksTopic } from './report.ts';
 import type { CheckSpec } from './schema/kind.ts';
-import { explainObjects } from '../../daemon/sdk/plan.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { definePlanHooks, explainObjects } from '../../daemon/sdk/plan.ts';
 
 function hostsOf(check: CheckSpec, { hosts }: PlanInputs): readonly string[] {
   return hosts.flatMap((host) => (isOnHost(check, host) ? host.name : [])).toSorted();

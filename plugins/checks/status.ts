@@ -1,12 +1,13 @@
 /** Combines the hosts' results into the status of each check. */
 import type { HostView } from '../../crdt/model.ts';
-import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { count } from '../../crdt/listed.ts';
 import { checksOf, isOnHost, probersMax, runnersOf, type HostCheck } from './definitions.ts';
 import { checksTopic, type Report, type Result, resultShape, noReport } from './report.ts';
 import { checksLevel } from './schema/kind.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { isWitness } from '../../crdt/witness-hosts.ts';
+import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
+import { isoTime } from '../../daemon/sdk/basics.ts';
 
 export interface HostResult {
   readonly host: HostView;
@@ -76,7 +77,7 @@ export function describeSystem(
       hardware: current.slice(0, 12) + (current === accepted ? '' : ' (changed)'),
     }),
     ...(installedMs > 0 && {
-      installed: `${isoOf(installedMs).slice(0, 10)} (${age(installedMs)} ago)`,
+      installed: `${isoTime(installedMs).slice(0, 10)} (${age(installedMs)} ago)`,
     }),
     ...(updates !== null && {
       updates: `${updates.all} pending, ${updates.security} for security (package lists are ${age(updates.listsMs)} old)`,

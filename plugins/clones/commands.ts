@@ -1,13 +1,13 @@
 /** Commands for copied machines and disk images. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   confirmDryRun,
   dryRunFlag,
   mutation,
-  reads,
+  readOnlyAccess,
 } from '../../daemon/commands/flags.ts';
 import type { ReportAnswer } from './protocol.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
 
 export interface MachineAnswer {
   /** The actions that were taken, or that a dry run would take. */
@@ -50,7 +50,7 @@ export default section('hosts', {
   }),
   'machine report': command({
     summary: 'Receive the signed report of a quarantined machine',
-    ...reads,
+    ...readOnlyAccess,
     access: 'public',
     answer: typed<ReportAnswer>(),
   }),

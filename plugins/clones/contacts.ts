@@ -1,7 +1,7 @@
 /** The members that this host reports to if it is quarantined, in which case it does not load the cluster's state. */
 import { z } from 'zod';
-import type { LocalMember } from '../../daemon/sdk/member.ts';
 import { defineState } from '../../daemon/system/state.ts';
+import type { LocalMember } from '../../daemon/member/local-member.ts';
 
 const peersMax = 16;
 

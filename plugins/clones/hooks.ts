@@ -4,13 +4,13 @@ import { invalid } from '../../daemon/base/errors.ts';
 import { objectRefs } from '../../daemon/base/problem.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import { lifetimePointer } from './schema.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { sightingsOf } from './sightings.ts';
-import type { HostNote } from '../../daemon/sdk/answers.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { HostNote } from '../../daemon/answers/host.ts';
 
 type Finder = (node: NodeApi, host: HostView, nowMs: number) => HostNote | null;
 

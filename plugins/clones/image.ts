@@ -1,8 +1,8 @@
 /** Removes the files that must differ between the machines that are created from one disk image. */
 import { existsSync, lstatSync, readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { keysFilesIn } from '../../daemon/sdk/trust.ts';
 import { poolFile } from './random-pool.ts';
+import { keysFilesIn } from '../../daemon/trust/recovery.ts';
 
 /** What remains in the state directory of a host that is in no cluster, apart from caches. */
 const personalFiles = /^(host\.(key|id)|incarnation|audit|displays|past-calls|kept-data|job-runs)/;

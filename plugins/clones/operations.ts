@@ -3,9 +3,7 @@ import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { z } from 'zod';
 import { refuse } from '../../daemon/base/errors.ts';
-import { handle, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import { updateMachine } from '../../daemon/sdk/store.ts';
 import { isInContainer } from '../../daemon/system/container.ts';
 import { runTool } from '../../daemon/system/tools.ts';
 import commands, { type MachineAnswer } from './commands.ts';
@@ -13,6 +11,9 @@ import { clearStateDir, clearSystem } from './image.ts';
 import { renewRandomPool } from './random-pool.ts';
 import { sightingSchema } from './sightings.ts';
 import { witnessKey } from './witness.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import { updateMachine } from '../../daemon/store/machine-file.ts';
 
 const forgetPlan = [
   'stop the containers of Trellis on this machine',

@@ -3,8 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { reasonOf } from '../../daemon/base/errors.ts';
-import type { Log } from '../../daemon/sdk/cluster.ts';
-import { readIfExists, readMachine, writeFileDurablySync } from '../../daemon/sdk/store.ts';
+import type { Log } from '../../daemon/base/ports.ts';
+import { readIfExists, writeFileDurablySync } from '../../daemon/store/durable.ts';
+import { readMachine } from '../../daemon/store/machine-file.ts';
 
 export const poolFile = 'random-pool';
 const poolBytes = 64;

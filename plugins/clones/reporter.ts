@@ -2,15 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { hex } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
-import { stopContainers } from '../../daemon/sdk/member.ts';
 import type { QuarantineContext } from '../../daemon/process/plugin.ts';
-import {
-  formatHardware,
-  needsQuarantine,
-  readHardware,
-  readMachine,
-} from '../../daemon/sdk/store.ts';
-import { postToPeer } from '../../daemon/sdk/trust.ts';
 import { contactsState } from './contacts.ts';
 import {
   reportBytes,
@@ -21,6 +13,10 @@ import {
 } from './protocol.ts';
 import { clonesTopic } from './sightings.ts';
 import { readState } from '../../daemon/system/state.ts';
+import { stopContainers } from '../../daemon/exclusive/stop-containers.ts';
+import { formatHardware, readHardware } from '../../daemon/store/hardware.ts';
+import { needsQuarantine, readMachine } from '../../daemon/store/machine-file.ts';
+import { postToPeer } from '../../daemon/trust/join-client.ts';
 
 /** Containers are stopped again at this interval, because the engine may start them late in the boot. */
 const stopEveryMs = 30_000;

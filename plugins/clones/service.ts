@@ -4,10 +4,10 @@ import { heldKey, isHeld } from '../../crdt/held-hosts.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { confirmationPointer } from './schema.ts';
 import { sightingsOf } from './sightings.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 /**
  * Returns why a member must get no secrets, or null. A quarantined machine never connects as a member, so a host that

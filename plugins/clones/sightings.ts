@@ -1,9 +1,9 @@
 /** The fact in which a member lists the quarantined machines that report to it. */
 import { z } from 'zod';
 import { isOnline, type HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const sightingsMax = 32;
 

@@ -2,10 +2,8 @@
 import { join } from 'node:path';
 import { unhex } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
-import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
-import { LatestFile, updateMachine } from '../../daemon/sdk/store.ts';
 import type { PluginKey } from '../api.ts';
 import { contactsOf, contactsState } from './contacts.ts';
 import { Duplicates } from './duplicates.ts';
@@ -20,6 +18,9 @@ import { clonesLevel } from './schema.ts';
 import { clonesTopic, duplicateRuns, sightingsMax, type Sighting } from './sightings.ts';
 import { isOnline } from '../../crdt/model.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { LatestFile } from '../../daemon/store/latest-file.ts';
+import { updateMachine } from '../../daemon/store/machine-file.ts';
 
 export const witnessKey: PluginKey<Witness> = 'clones/witness';
 

@@ -14,11 +14,11 @@ import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { z } from 'zod';
 import { decode, encode } from '../../crdt/codec.ts';
-import { unreadable } from '../../daemon/sdk/cli.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
-import { diskError, syncDirectory, withFile } from '../../daemon/sdk/store.ts';
 import { loadAge } from '../secrets/service.ts';
 import { contentsSchema, operatorKeySchema, type Contents } from './contents.ts';
+import { unreadable } from '../../daemon/system/unreadable.ts';
+import { diskError, syncDirectory, withFile } from '../../daemon/store/durable.ts';
 
 const magic = 'trellis-backup ';
 const format = 1;

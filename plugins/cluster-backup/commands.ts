@@ -1,8 +1,13 @@
 /** Commands that back up the cluster's configuration, operators and secrets. `init --restore` is in the core. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { booleanFlag, mutation, reads, waitTimeLimitMs } from '../../daemon/commands/flags.ts';
+import {
+  booleanFlag,
+  mutation,
+  readOnlyAccess,
+  waitTimeLimitMs,
+} from '../../daemon/commands/flags.ts';
 import type { BackupAnswer, BackupStatus } from './answers.ts';
 import { backupText, statusText } from './cli/views.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
 
 const hasFailed = ({ targets }: BackupStatus): boolean =>
   targets.some(({ state }) => state === 'failed' || state === 'overdue');
@@ -41,7 +46,7 @@ export default section('cluster', {
   'backup copies': command({
     summary: 'Show the last good daily backups of the cluster',
     about: 'Exits with code 1 if a backup has failed or is overdue.',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis backup copies'],
     answer: typed<BackupStatus>(),
     view: statusText,

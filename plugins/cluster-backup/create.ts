@@ -10,9 +10,6 @@ import { hex, type Hash } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
-import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { ensureBlob } from '../../daemon/sdk/network.ts';
-import { totpRequirement, type RosterAccess } from '../../daemon/sdk/trust.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { vaultKey } from '../secrets/service.ts';
 import type { BackupAnswer } from './answers.ts';
@@ -20,7 +17,12 @@ import { writeArchive } from './archive.ts';
 import { countsOf, type Contents } from './contents.ts';
 import { awaitedHosts } from './restored-hosts.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
-import { envDoc } from '../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../daemon/node-api.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
+import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
+import { totpRequirement } from '../../daemon/trust/second-factor.ts';
+import type { RosterAccess } from '../../daemon/trust/roster-access.ts';
 
 /** Settings that describe the hosts or the operation of this cluster, and would be wrong in another. */
 const localSettings = [
@@ -105,7 +107,7 @@ export async function createBackup(
   return {
     file,
     sizeBytes: statSync(file).size,
-    createdAt: isoOf(read.createdMs),
+    createdAt: isoTime(read.createdMs),
     counts: countsOf(read),
     operators: operators.map(({ name }) => name).toSorted(),
     omitted: read.omitted,

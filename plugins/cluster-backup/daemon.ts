@@ -1,9 +1,7 @@
 /** Implements the commands that back up the cluster, and runs the daily backup. */
 import { isAbsolute } from 'node:path';
 import { ClusterError, invalid } from '../../daemon/base/errors.ts';
-import { callOf, handle, runOn, selfHost } from '../../daemon/sdk/operations.ts';
 import { memberOf } from '../../daemon/operations/operation.ts';
-import { isPlanStale } from '../../daemon/sdk/edits.ts';
 import { warningMark } from '../../daemon/answers/wire.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
 import { vaultHosts } from '../secrets/service.ts';
@@ -14,6 +12,11 @@ import { latestAttempt, ownCopies, statusOf, clusterBackupTopic } from './status
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { isOnline } from '../../crdt/model.ts';
 import type { BackupFact } from './status.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
+import { selfHost } from '../../daemon/member/self.ts';
+import { isPlanStale } from '../../daemon/health/plans/waiting-steps.ts';
 
 export default definePlugin({
   operations: (tools) => [

@@ -7,7 +7,6 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { reasonOf } from '../../daemon/base/errors.ts';
-import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import type { PluginKey } from '../api.ts';
 import { backupsKey } from '../backups/service.ts';
@@ -21,6 +20,7 @@ import type { Attempt, BackupFact } from './status.ts';
 import { isOnline } from '../../crdt/model.ts';
 import { defineState, StateFile } from '../../daemon/system/state.ts';
 import { runTool } from '../../daemon/system/tools.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
 
 export const clusterBackupsKey: PluginKey<ClusterBackups> = 'cluster-backups';
 
@@ -120,7 +120,7 @@ export class ClusterBackups {
     const { member, clock } = this.#context;
     const prefix = `${member.node.clusterName}-${member.node.clusterId.slice(0, 8)}-`;
     // With one name per day, retries and manual runs do not displace the copies of earlier days.
-    const file = join(this.#dir, `${prefix}${isoOf(clock.wallMs()).slice(0, 10)}.backup`);
+    const file = join(this.#dir, `${prefix}${isoTime(clock.wallMs()).slice(0, 10)}.backup`);
     const isWritten = await this.#attempt(ownCopies, async (signal) => {
       mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
       const filesOf = (suffix: string): string[] =>

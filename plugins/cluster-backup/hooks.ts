@@ -4,11 +4,11 @@ import type { EnvView } from '../../crdt/model.ts';
 import { invalid } from '../../daemon/base/errors.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import { inviteDefaults } from './restored-hosts.ts';
 import { commandPointer, dailyPointer, programPattern } from './schema.ts';
 import { externalTargets, isDaily, statusOf } from './status.ts';
 import type { Check } from '../../daemon/health/check.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 
 function setting(
   pointer: string,

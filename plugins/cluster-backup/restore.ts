@@ -5,29 +5,24 @@ import { beginLeaf } from '../../crdt/kinds/storage.ts';
 import { knownLevel } from '../../crdt/levels.ts';
 import { listed } from '../../crdt/listed.ts';
 import { awaitingRestore, isAwaitingRestore } from '../../crdt/restored-storage.ts';
-import type { Control, InitRequest } from '../../daemon/sdk/operations.ts';
-import {
-  commit,
-  editDocument,
-  needsApproval,
-  proposePresent,
-  requestApproval,
-} from '../../daemon/sdk/edits.ts';
-import { isoOf } from '../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { RestoreRequest } from '../../daemon/operations/operation-hooks.ts';
-import {
-  dnsLabelOf,
-  parseRecovery,
-  requirementPointer,
-  unsealSeed,
-} from '../../daemon/sdk/trust.ts';
 import { rebuildPuts } from '../git/service.ts';
 import { vaultKey } from '../secrets/service.ts';
 import { readArchive, readHeader, tooNew, unusable, type Header } from './archive.ts';
 import { formatCounts } from './cli/views.ts';
 import { countsOf, putsOf, type Contents } from './contents.ts';
 import { restoredAtPointer, restoredHostPointer } from './schema.ts';
+import type { Control, InitRequest } from '../../daemon/operations/cluster/lifecycle.ts';
+import { commit, proposePresent } from '../../daemon/operations/planning/planning.ts';
+import { editDocument } from '../../daemon/operations/edit-document.ts';
+import { needsApproval } from '../../daemon/health/plans/waiting-steps.ts';
+import { requestApproval } from '../../daemon/operations/planning/approval.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
+import { dnsLabelOf } from '../../daemon/trust/identity.ts';
+import { parseRecovery } from '../../daemon/trust/recovery.ts';
+import { requirementPointer } from '../../daemon/trust/second-factor.ts';
+import { unsealSeed } from '../../daemon/trust/operators.ts';
 
 /** Well below the size limit of one edit. */
 const editCharsMax = 512 << 10;
@@ -80,7 +75,7 @@ export async function openBackup(request: RestoreRequest, control: Control): Pro
         const pending = await restoreConfiguration(context, { ...contents, hosts: others });
         const waiting = [...nodeOf(context).envView().storage.values()].filter(isAwaitingRestore);
         return {
-          createdAt: isoOf(contents.createdMs),
+          createdAt: isoTime(contents.createdMs),
           counts,
           operators: names,
           roles,
@@ -135,7 +130,7 @@ export async function restoreConfiguration(
   const { fields, hosts, createdMs, totpRequirement: value = 'off' } = contents;
   context.progress('restoring the configuration');
   const node = nodeOf(context);
-  const message = `restore the backup of ${isoOf(createdMs)}`;
+  const message = `restore the backup of ${isoTime(createdMs)}`;
   const origin: LeafPut[] = [
     { object: 'settings', pointer: restoredAtPointer, value: context.clock.wallMs() },
     ...hosts.map(({ name, roles, meta }): LeafPut => {

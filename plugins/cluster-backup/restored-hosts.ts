@@ -1,10 +1,9 @@
 /** Remembers the roles and metadata that the hosts of a backup had, until hosts with their names have joined. */
 import { firstOf } from '../../crdt/listed.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { InviteDefaults } from '../../daemon/operations/operation-hooks.ts';
 import { hostSchema, type Contents } from './contents.ts';
 import { restoredHostsPointer } from './schema.ts';
-import { envDoc } from '../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../daemon/node-api.ts';
 
 export function awaitedHosts(node: NodeApi): Contents['hosts'] {
   if (node.envView().restoredAtMs === undefined) return [];

@@ -2,10 +2,12 @@
 import { z } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
-import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { hostWithRepository } from '../backups/service.ts';
 import type { BackupStatus, TargetRow } from './answers.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const dayMs = 86_400_000;
 const overdueMs = 2 * dayMs;
@@ -85,7 +87,7 @@ export function statusOf(node: NodeApi, nowMs: number, facts = factsOf(node)): B
     return {
       target,
       state: failure ? 'failed' : isOverdue ? 'overdue' : attempt ? 'ok' : 'pending',
-      lastGoodAt: goodMs === undefined ? null : isoOf(goodMs),
+      lastGoodAt: goodMs === undefined ? null : isoTime(goodMs),
       error: failure?.reason ?? null,
       files,
     };

@@ -1,17 +1,17 @@
 /** Reports deployments that wait for a person, and those whose services keep crashing. */
 import { firstOf } from '../../crdt/listed.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import type { Check } from '../../daemon/health/check.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { confirmCommand } from '../../daemon/answers/deployment.ts';
 import {
-  confirmCommand,
   crashingServices,
   hasAutomation,
   heldDeployment,
   lastApplied,
   rollbackCommand,
   titleOf,
-} from '../../daemon/sdk/services.ts';
-import type { Check } from '../../daemon/health/check.ts';
+} from '../../daemon/operations/deployments/deployments.ts';
 
 function about(project: string) {
   return { objects: [{ kind: 'project', name: project }] } as const;

@@ -1,19 +1,20 @@
 /** Commands for managing configuration values and configuration files. */
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   confirmDryRun,
   editFlags,
   hostFlag,
   labelFlags,
-  reads,
+  readOnlyAccess,
   rolloutFlags,
   stringFlag,
-  changes,
+  editsConfiguration,
 } from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, fileDetails, fileTable, valueDetails, valueTable } from './cli/views.ts';
 import type { FileDetails, FileRow, ValueRow } from './operations/files-answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { editView } from '../../daemon/commands/views/edits.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 const valueName = { name: 'NAME', param: 'name', complete: 'value', min: 1, max: 128 } as const;
 const fileName = { name: 'NAME', param: 'name', complete: 'config-file', min: 1, max: 63 } as const;
@@ -21,14 +22,14 @@ const fileName = { name: 'NAME', param: 'name', complete: 'config-file', min: 1,
 export default section('desired state', {
   'config ls': command({
     summary: 'List configuration values, their origin and what uses them',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis config ls'],
     answer: typed<readonly ValueRow[]>(),
     view: valueTable,
   }),
   'config get': command({
     summary: 'Show a configuration value, its origin and who set it',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [valueName],
     examples: ['trellis config get shop.currency', 'trellis config get shop.currency --json'],
     answer: typed<ValueRow>(),
@@ -38,7 +39,7 @@ export default section('desired state', {
     summary: 'Set a configuration value and update the services that use it',
     about:
       'The value applies to this environment and must be declared under `config` in an applied file. Every host and every viewer can read it, so use `trellis secret put` for passwords.',
-    ...changes,
+    ...editsConfiguration,
     // The parameter for the value is named `text`, because the audit log redacts parameters with that name.
     positionals: [valueName, { name: 'VALUE', param: 'text' }],
     flags: rolloutFlags,
@@ -48,7 +49,7 @@ export default section('desired state', {
   }),
   'config unset': command({
     summary: 'Reset a configuration value to its default',
-    ...changes,
+    ...editsConfiguration,
     positionals: [valueName],
     flags: rolloutFlags,
     examples: ['trellis config unset shop.currency'],
@@ -57,14 +58,14 @@ export default section('desired state', {
   }),
   'file ls': command({
     summary: 'List configuration files and the services and hosts that use them',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis file ls'],
     answer: typed<readonly FileRow[]>(),
     view: fileTable,
   }),
   'file show': command({
     summary: 'Show a configuration file, optionally as rendered for one host',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [fileName],
     flags: [
       {
@@ -79,19 +80,19 @@ export default section('desired state', {
   }),
   'file rm': command({
     summary: 'Remove a configuration file that was created with `trellis file put`',
-    ...changes,
+    ...editsConfiguration,
     positionals: [fileName],
     flags: [...editFlags, ...labelFlags],
     examples: ['trellis file rm nginx.conf'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
   'file put': command({
     summary: 'Create or replace a configuration file and update its services',
     about:
       "FILE is a path on this machine, or '-' for standard input. Variants of the file are not changed.",
-    ...changes,
+    ...editsConfiguration,
     positionals: [fileName, { name: 'FILE', param: 'text', complete: 'file' }],
     flags: [
       stringFlag(

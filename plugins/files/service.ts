@@ -2,9 +2,9 @@
 import { filesTopic } from './schema/files-fact.ts';
 import { listed } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { until } from '../../daemon/sdk/operations.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { pollUntil } from '../../daemon/operations/until.ts';
 
 /** Waits for the files on all online hosts; unreachable hosts are skipped. Throws SERVICE_FAILED or TIMED_OUT. */
 export async function waitForHostFiles(
@@ -15,7 +15,7 @@ export async function waitForHostFiles(
   const node = nodeOf(context);
   const names = new Set(files?.map(({ name }) => name));
   if (names.size === 0) return;
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => (hostsBehind(node, names).length === 0 ? true : null),
     timedOut: () => ({

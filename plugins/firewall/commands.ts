@@ -1,14 +1,12 @@
 /** Commands for managing the firewall. */
-import { command, edited, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   editFlags,
   hostFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
 } from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './host/report-types.ts';
 import {
   formatKeepOutcome,
@@ -20,8 +18,11 @@ import {
   formatPurpose,
   formatOutgoing,
 } from './operations/format-firewall.ts';
-import { table } from '../../daemon/commands/layout.ts';
-import type { Style } from '../../daemon/sdk/cli.ts';
+import { formatTable } from '../../daemon/commands/layout.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { editView } from '../../daemon/commands/views/edits.ts';
+import type { ViewContext, Style } from '../../daemon/commands/terminal.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 const portArg = { name: 'PORT', param: 'port', max: 20 } as const;
 
@@ -37,7 +38,7 @@ export default section('sites', {
     summary: "Show a host's ports, who can connect to them, and why",
     about:
       'The counters show connection attempts. Run `trellis env set firewall` to choose the firewall policy.',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       hostFlag('Host to query (default: this host)'),
       stringFlag(
@@ -85,7 +86,7 @@ export default section('sites', {
     ],
     audited: ['port', 'from'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
   }),
   'firewall close': command({
     alias: ['firewall', 'strike'],
@@ -99,7 +100,7 @@ export default section('sites', {
     examples: ['trellis firewall close 111/udp', 'trellis firewall close 3306 --host h2'],
     audited: ['port'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
   }),
 });
 
@@ -112,7 +113,7 @@ export function firewallReport(data: FirewallAnswer, { style }: ViewContext): st
   ]);
   return [
     headLine(data, style),
-    table(['PORT', 'OPEN TO', 'REQUIRED BY', 'CONNECTION ATTEMPTS'], rows, style).trimEnd(),
+    formatTable(['PORT', 'OPEN TO', 'REQUIRED BY', 'CONNECTION ATTEMPTS'], rows, style).trimEnd(),
     data.portRange === undefined
       ? ''
       : `public ports are allocated from ${data.portRange}; open that range in any firewall in front of the hosts`,

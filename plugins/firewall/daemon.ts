@@ -6,12 +6,13 @@ import { firewallOperations } from './operations/firewall.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import { instanceOf } from '../docker/network/address-keys.ts';
 import { type FirewallPorts, firewallTopic } from './host/ports.ts';
-import { leaseTopic } from '../../daemon/sdk/leases.ts';
-import { natAddresses, type LocalMember } from '../../daemon/sdk/member.ts';
 import { FirewallFirst } from './firewall-first.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
-import { envMembers } from '../../daemon/sdk/cluster.ts';
 import { tryConnect } from '../../daemon/system/try-connect.ts';
+import { leaseTopic } from '../../daemon/exclusive/facts.ts';
+import { natAddresses } from '../../daemon/member/peer-addresses.ts';
+import type { LocalMember } from '../../daemon/member/local-member.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
 
 export default definePlugin({
   operations: firewallOperations,

@@ -5,8 +5,8 @@
  */
 import type { DesiredView, RunningPlugin } from '../api.ts';
 import type { DesiredRule } from './schema/desired.ts';
-import { withReconcile } from '../../daemon/sdk/member.ts';
 import type { Timers } from '../timers.ts';
+import { withReconcile } from '../../daemon/process/reconcile/reconciler.ts';
 
 const waitMsMax = 10_000;
 

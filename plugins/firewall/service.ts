@@ -1,8 +1,8 @@
 /** What other plugins may ask of this host's firewall. */
 import { ClusterError } from '../../daemon/base/errors.ts';
-import type { HostTools } from '../../daemon/sdk/operations.ts';
 import { PluginError } from '../api.ts';
 import { firewallName, type RunningFirewall } from './host/plugin.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
 
 type FirewallService = Pick<RunningFirewall, 'neverClosed' | 'openings'>;
 

@@ -3,10 +3,10 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { WireError } from '../../daemon/answers/wire.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
-import { cliProgram } from '../../daemon/sdk/member.ts';
 import { BadCommit } from './remote.ts';
 import type { GitProject, GitSource } from './schema.ts';
 import { runTool } from '../../daemon/system/tools.ts';
+import { cliProgram } from '../../daemon/base/running-build.ts';
 
 const applyMsMax = 30 * 60_000;
 

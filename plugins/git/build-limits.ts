@@ -6,8 +6,8 @@ import type { EnvView } from '../../crdt/model.ts';
 import { invalid } from '../../daemon/base/errors.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import { buildLimitParsers } from './schema.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 
 /** By default, a build gets half of the host. It has no limits while the feature level lets nobody change them. */
 export function limitFlags(view: Pick<EnvView, 'needs' | 'buildCpu' | 'buildMemory'>): string[] {

@@ -1,16 +1,15 @@
 /** Commands for deployment from Git. */
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   durationFlag,
   localFileFlag,
   projectArg,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
 } from '../../daemon/commands/flags.ts';
 import { recordTable, when } from '../../daemon/commands/layout.ts';
-import { command, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   errorCharsMax,
   shortCommit,
@@ -20,8 +19,10 @@ import {
   type Webhook,
   webhookAdvice,
 } from './answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import type { ViewContext } from '../../daemon/commands/terminal.ts';
 
-const ofProject = { ...changes, positionals: [projectArg] } as const;
+const ofProject = { ...editsConfiguration, positionals: [projectArg] } as const;
 /** These commands create and revoke a token, which is an operator of the cluster. */
 const setsUp = { ...ofProject, access: 'admin', isClusterWide: true, otherEnv: 'refuse' } as const;
 const noWaitFlag = booleanFlag('no-wait', 'Return without waiting for the deployment');
@@ -100,7 +101,7 @@ export default section('desired state', {
   }),
   'git ls': command({
     summary: 'List the projects that are deployed from Git, with their commits and problems',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis git ls'],
     answer: typed<readonly GitRow[]>(),
     view: gitTable,

@@ -1,12 +1,12 @@
 /** Keeps projects equal to Git repositories. */
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { mountKey } from '../../daemon/sdk/network.ts';
 import { deploymentOperations } from './operations/deployments.ts';
 import { setupOperations } from './operations/setup.ts';
 import { Poller, pollerKey } from './poller.ts';
 import { webhookMount } from './webhook.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { automationSecret, readSecret } from '../tokens/service.ts';
+import { mountKey } from '../../daemon/api/mount.ts';
 
 export default definePlugin({
   operations: (tools) => [...setupOperations(tools), ...deploymentOperations],

@@ -7,10 +7,11 @@ import { memoized } from '../../crdt/memoized.ts';
 import { projectSettingsLevel, settingsOf } from '../../crdt/file/project-settings.ts';
 import { levelOf } from '../../crdt/levels.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
-import { randomToken, systemCrypto } from '../../daemon/sdk/codes.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { GitProject, GitRecord } from './schema.ts';
+import { randomToken } from '../../daemon/trust/text-forms.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
 
 export function isBuiltImage(project: string, image: string): boolean {
   return image.startsWith(`${project}-`);

@@ -5,16 +5,16 @@ import { ClusterError } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { warningMark } from '../../daemon/answers/wire.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { viewAfter } from '../../daemon/sdk/edits.ts';
 import { shortCommit, type GitRow } from './answers.ts';
 import { buildSettings } from './build-limits.ts';
 import { driftOf, fingerprintOf, recordOfSetting } from './drift.ts';
 import { afterOutcome, deploymentPuts } from './outcome.ts';
 import { recordPuts, type GitProject, type GitRecord } from './schema.ts';
 import { failureOf, gitProjects, heldOf, holdOf, operatorOf, stallOf } from './status.ts';
-import { isAutomation } from '../../daemon/sdk/services.ts';
 import type { Check } from '../../daemon/health/check.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
+import { isAutomation } from '../../daemon/operations/deployments/deployments.ts';
 
 const rollbacks = new Set([
   'service/rollback',

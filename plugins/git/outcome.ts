@@ -2,13 +2,15 @@
 import type { Deployment } from '../../crdt/deployment-records.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { randomToken } from '../../daemon/sdk/codes.ts';
-import { deploymentsOf, restoreAdvice } from '../../daemon/sdk/services.ts';
 import { announce } from '../notifications/service.ts';
 import { shortCommit } from './answers.ts';
 import { recordPuts } from './schema.ts';
 import { appliedState } from './status.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { randomToken } from '../../daemon/trust/text-forms.ts';
+import { deploymentsOf } from '../../daemon/operations/deployments/deployments.ts';
+import { restoreAdvice } from '../../daemon/answers/deployment.ts';
 
 export function deploymentPuts(
   context: OperationContext,
@@ -26,7 +28,7 @@ export function deploymentPuts(
   const error = isHeld ? `it is held: ${dataChanges.join('; ')}` : result.error + advice;
   const warnings = [...dataChanges, ...deployment.warnings];
   return recordPuts(project, {
-    outcome: [commit, request, isoOf(context.clock.wallMs()), error],
+    outcome: [commit, request, isoTime(context.clock.wallMs()), error],
     ...(git.isPending && { isPending: false }),
     ...(error === '' && { warnings: warnings.length === 0 ? null : warnings }),
     ...(!isHeld && { firstFailure: error === '' ? null : (git.firstFailure ?? commit) }),

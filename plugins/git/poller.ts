@@ -4,9 +4,6 @@ import { join } from 'node:path';
 import { Limiter } from '../docker/queues.ts';
 import { asClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { randomToken } from '../../daemon/sdk/codes.ts';
-import { BuildLog, openDeployment } from '../../daemon/sdk/services.ts';
 import type { PluginKey } from '../api.ts';
 import { errorCharsMax, shortCommit } from './answers.ts';
 import { applyCommit } from './apply-commit.ts';
@@ -22,6 +19,10 @@ import {
   withDeploymentLease,
   automationLogin,
 } from '../tokens/service.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { randomToken } from '../../daemon/trust/text-forms.ts';
+import { BuildLog } from '../../daemon/operations/deployments/build-log.ts';
+import { openDeployment } from '../../daemon/operations/deployments/deployments.ts';
 
 export const pollerKey: PluginKey<Poller> = 'git-poller';
 

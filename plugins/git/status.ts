@@ -4,18 +4,18 @@ import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { recordOf, textOrNull } from '../../crdt/shapes.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { shortCommit, type GitRow } from './answers.ts';
 import { driftOf } from './drift.ts';
 import type { GitProject } from './schema.ts';
 import { automationName, deployerOf } from '../tokens/service.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { confirmCommand } from '../../daemon/answers/deployment.ts';
 import {
-  confirmCommand,
   heldDeployment,
   openDeployment,
   titleOf,
-} from '../../daemon/sdk/services.ts';
-import { notFound } from '../../daemon/sdk/operations.ts';
+} from '../../daemon/operations/deployments/deployments.ts';
+import { notFound } from '../../daemon/base/only-match.ts';
 
 export const gitTopic = defineFact(
   'git',

@@ -1,7 +1,7 @@
 /** Serves `POST /git/PROJECT`. A webhook only causes a poll, so its body is never parsed and a replay does no harm. */
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import { reasonOf } from '../../daemon/base/errors.ts';
-import type { Mount } from '../../daemon/sdk/network.ts';
+import type { Mount } from '../../daemon/api/mount.ts';
 
 /** GitHub's own limit. */
 const bodyBytesMax = 25 << 20;

@@ -2,11 +2,11 @@
 import { lookup } from 'node:dns/promises';
 import { hostServiceOf, isExternalAddress } from '../../crdt/containers/host-services.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { mustRunTool } from '../../daemon/system/tools.ts';
 import { hasSystemd } from '../shared/unit.ts';
 import type { Reason } from '../../crdt/reason.ts';
 import type { PluginContext } from '../api.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 export interface Observed extends Pick<InstanceFact, 'state' | 'address'> {
   readonly reason?: Reason;

@@ -2,11 +2,11 @@
 import { isContainer } from '../../crdt/containers/host-services.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { Prober } from '../docker/status/health.ts';
 import { HostInstance } from './instance.ts';
 import { z } from 'zod';
 import { defineState, StateFile } from '../../daemon/system/state.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 const pollMs = 1_000;
 

@@ -5,8 +5,8 @@
  */
 import { readFile, readdir, statfs } from 'node:fs/promises';
 import path from 'node:path';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import type { Timers } from '../timers.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 export interface Source {
   /** The root directory: '/' or a test fixture. */

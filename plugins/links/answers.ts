@@ -1,5 +1,5 @@
 /** The responses and limits of the `link` commands. */
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 export const addressesMax = 8;
 export const clusterIdPattern = /^[0-9a-f]{32}$/;

@@ -2,15 +2,20 @@
 import { openAs } from '../../crdt/records.ts';
 import { asClusterError, refuse } from '../../daemon/base/errors.ts';
 import { memberOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { callOf, type HostTools, notFound, forbidden } from '../../daemon/sdk/operations.ts';
-import { openAuthority, pemOf, readIssuingKey } from '../../daemon/sdk/trust.ts';
-import { fromBase64 } from '../../daemon/sdk/codes.ts';
 import type { OutgoingLink } from './answers.ts';
 import { signRequest, type Query } from './request.ts';
 import { outgoingLinks } from './settings.ts';
 import { callEndpoint, linkFailed, type Endpoint } from './transport.ts';
 import { isBefore } from '../../crdt/environments.ts';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import { notFound } from '../../daemon/base/only-match.ts';
+import { forbidden } from '../../daemon/operations/environments/access.ts';
+import { openAuthority } from '../../daemon/trust/authority.ts';
+import { pemOf } from '../../daemon/trust/certificates.ts';
+import { readIssuingKey } from '../../daemon/trust/issuing-key.ts';
+import { fromBase64 } from '../../daemon/trust/text-forms.ts';
 
 const identifyMsMax = 5_000;
 

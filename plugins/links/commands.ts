@@ -1,8 +1,8 @@
 /** Commands that connect separate clusters. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { dryRunFlag, mutation, reads, stringFlag } from '../../daemon/commands/flags.ts';
-import { table } from '../../daemon/commands/layout.ts';
+import { dryRunFlag, mutation, readOnlyAccess, stringFlag } from '../../daemon/commands/flags.ts';
+import { formatTable } from '../../daemon/commands/layout.ts';
 import { addressesMax, clusterIdPattern, type LinkChanged, type LinksAnswer } from './answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
 
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;
 const pattern = [
@@ -13,7 +13,7 @@ const changesLinks = {
   ...mutation('admin'),
   view: ({ summary }: LinkChanged): string => summary,
 } as const;
-const internal = { ...reads, withoutEnv: true } as const;
+const internal = { ...readOnlyAccess, withoutEnv: true } as const;
 
 export default section('cluster', {
   'link add': command({
@@ -61,7 +61,7 @@ export default section('cluster', {
   }),
   'link ls': command({
     summary: "List links, and show this cluster's ID",
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis link ls'],
     answer: typed<LinksAnswer>(),
     view: ({ cluster, outgoing, incoming }, { style }) => {
@@ -69,7 +69,7 @@ export default section('cluster', {
         ...outgoing.map((one) => [one.name, 'outgoing', one.cluster, one.addresses.join(', ')]),
         ...incoming.map((one) => [one.name, 'incoming', one.cluster, `reads ${one.env}`]),
       ];
-      const list = table(['NAME', 'DIRECTION', 'CLUSTER', 'DETAILS'], rows, style);
+      const list = formatTable(['NAME', 'DIRECTION', 'CLUSTER', 'DETAILS'], rows, style);
       return `ID of this cluster: ${cluster}\n${list || 'no links'}`;
     },
   }),

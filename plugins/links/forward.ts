@@ -2,20 +2,21 @@
 import { createReadStream } from 'node:fs';
 import { z } from 'zod';
 import { asClusterError, ClusterError, refuse } from '../../daemon/base/errors.ts';
-import { callOf, handle } from '../../daemon/sdk/operations.ts';
 import { sessionOf, nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { findEndpoint, read, usableLink, type LinkTools } from './client.ts';
 import commands from './commands.ts';
 import { callEndpoint, type Endpoint } from './transport.ts';
 import type { Hash } from '../../crdt/ids.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { publishedBlobs } from '../promotion/service.ts';
-import { ensureBlob } from '../../daemon/sdk/network.ts';
 import type { ClientLine } from '../../daemon/answers/wire.ts';
-import { base64 } from '../../daemon/sdk/codes.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
+import { base64 } from '../../daemon/trust/text-forms.ts';
 
 const loginsMax = 100;
 const loginCalls: ReadonlySet<string> = new Set(['operator/login', 'operator/enter']);

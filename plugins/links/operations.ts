@@ -2,15 +2,17 @@
 import { isIPv6 } from 'node:net';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 import { refuse, invalid } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { editDocument, tryDocument } from '../../daemon/sdk/edits.ts';
-import { assertCanActIn, assertLatest, handle, notFound } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import type { LinkChanged, OutgoingLink } from './answers.ts';
 import { findEndpoint } from './client.ts';
 import commands from './commands.ts';
 import { incomingLinks, incomingPrefix, outgoingLinks, outgoingPrefix } from './settings.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { editDocument, tryDocument } from '../../daemon/operations/edit-document.ts';
+import { assertCanActIn, assertLatest } from '../../daemon/operations/environments/access.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { notFound } from '../../daemon/base/only-match.ts';
 
 /** The limit for each direction. */
 const linksMax = 32;

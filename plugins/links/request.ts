@@ -7,9 +7,9 @@ import { sign, verify, X509Certificate } from 'node:crypto';
 import { z } from 'zod';
 import { decode, encode } from '../../crdt/codec.ts';
 import { nameSchema, signedBytes, type SignedBytes } from '../../crdt/records.ts';
-import { openAuthority } from '../../daemon/sdk/trust.ts';
-import { base64, fromBase64 } from '../../daemon/sdk/codes.ts';
 import { clusterIdPattern } from './answers.ts';
+import { openAuthority } from '../../daemon/trust/authority.ts';
+import { base64, fromBase64 } from '../../daemon/trust/text-forms.ts';
 
 export const requestCharsMax = 8_192;
 

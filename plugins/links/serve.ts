@@ -2,18 +2,19 @@
 import { createReadStream } from 'node:fs';
 import { z } from 'zod';
 import type { Hash } from '../../crdt/ids.ts';
-import { addressGroup, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { ClusterError, invalid } from '../../daemon/base/errors.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
 import { memberOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import { TokenBuckets } from '../../daemon/sdk/trust.ts';
-import { base64 } from '../../daemon/sdk/codes.ts';
 import type { LinkTools } from './client.ts';
 import commands from './commands.ts';
 import { openRequest, requestCharsMax, type LinkRequest, type Query } from './request.ts';
 import { incomingLinks, outgoingLinks } from './settings.ts';
+import { addressGroup } from '../../daemon/base/address-group.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { TokenBuckets } from '../../daemon/trust/limits.ts';
+import { base64 } from '../../daemon/trust/text-forms.ts';
 
 const clockSkewMsMax = 10 * 60_000;
 const chunkBytes = 256 << 10;

@@ -2,12 +2,12 @@
 import type { Hash } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { BlobDownload } from '../api.ts';
 import { findEndpoint, read, usableLink, type LinkTools } from './client.ts';
 import { outgoingLinks } from './settings.ts';
 import { linkFailed, type Endpoint } from './transport.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 const feedBytesMax = 32 << 20;
 

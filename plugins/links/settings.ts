@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import type { LeafReader } from '../../crdt/document/leaves.ts';
 import { nameSchema } from '../../crdt/records.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { addressesMax, clusterIdPattern, type IncomingLink, type OutgoingLink } from './answers.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const outgoingPrefix = '/links/';
 export const incomingPrefix = '/linkedFrom/';

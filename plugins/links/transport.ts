@@ -4,11 +4,12 @@ import type { Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { OperationContext, StreamIo } from '../../daemon/operations/operation.ts';
-import { fromWireError, splitLines } from '../../daemon/sdk/network.ts';
 import { wireLineBytesMax, type ServerLine } from '../../daemon/answers/wire.ts';
-import { apiServerName } from '../../daemon/sdk/trust.ts';
 import type { OutgoingLink } from './answers.ts';
-import type { Call } from '../../daemon/sdk/operations.ts';
+import { fromWireError } from '../../daemon/operations/wire-error.ts';
+import { splitLines } from '../../daemon/operations/wire-lines.ts';
+import { apiServerName } from '../../daemon/trust/join-client.ts';
+import type { Call } from '../../daemon/commands/call.ts';
 
 /** Three missed heartbeats. */
 const silenceMsMax = 45_000;

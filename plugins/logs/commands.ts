@@ -1,8 +1,9 @@
 /** `trellis logs`, which reads either a service's containers or the stored log, and the operations of the stored log. */
-import { command, containerCommands, section, typed } from '../../daemon/sdk/commands.ts';
-import { booleanFlag, hostFlag, reads } from '../../daemon/commands/flags.ts';
+import { booleanFlag, hostFlag, readOnlyAccess } from '../../daemon/commands/flags.ts';
 import type { LogSearchAnswer } from './answers.ts';
 import { searchFlags } from './cli/flags.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { containerCommands } from '../../daemon/commands/core/containers.ts';
 
 const { call, positionals = [], flags = [] } = containerCommands['service logs'];
 const name = { kind: 'string', min: 1, max: 200 } as const;
@@ -37,7 +38,7 @@ export default section('services', {
   },
   'log search': command({
     summary: 'Search the stored logs of all hosts',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       ...searchFlags,
       hostFlag('Limit to this host, which may be dead or removed'),
@@ -59,7 +60,7 @@ export default section('services', {
   }),
   'log read': command({
     summary: 'Read the logs that this host stores, on behalf of `log search`',
-    ...reads,
+    ...readOnlyAccess,
     withoutEnv: true,
     answer: typed<unknown>(),
   }),

@@ -1,11 +1,12 @@
 /** Adds the `logs.*` and `syslog.*` keys of `env set`, and reports a role for them that no host has. */
 import { formatDuration, formatSize } from '../../crdt/durations.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import { assertRole, editAndPlan } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { settingParsers } from './schema.ts';
 import { settingPointer } from '../../crdt/plugin-schema.ts';
+import { assertRole } from '../../daemon/operations/environments/edit-settings.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 
 function setting(
   key: keyof typeof settingParsers,

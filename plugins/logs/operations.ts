@@ -1,23 +1,23 @@
 /** Implements the search of the stored log. */
 import type { HostId } from '../../crdt/ids.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import {
-  findHost,
-  handle,
-  parseTime,
-  timeParam,
-  type HostTools,
-  type ParamsOf,
-} from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import { findService, serviceNamed, servicesOfProject } from '../../daemon/sdk/services.ts';
 import type { LogSearchAnswer } from './answers.ts';
 import commands from './commands.ts';
 import { askAs, gather } from './search/gather.ts';
 import { idAt, pageLinesMax, readSchema, type Filter } from './search/protocol.ts';
 import { scannerKey } from './search/scan.ts';
 import { allSeries } from './service.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { findHost } from '../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { parseTime, timeParam } from '../../daemon/operations/time-param.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import {
+  findService,
+  serviceNamed,
+  servicesOfProject,
+} from '../../daemon/operations/services/named-service.ts';
 
 const params = { before: timeParam.optional() };
 type SearchParams = ParamsOf<(typeof commands)['log search'], typeof params>;

@@ -2,13 +2,13 @@
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
-import { sendRequest, serveRequests, type Streams } from '../../daemon/sdk/network.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { copySchema, takesCopies } from './copies.ts';
 import { readSchema } from './search/protocol.ts';
 import { scanMsMax, type Scanner } from './search/scan.ts';
 import type { LogStore } from './store/store.ts';
 import type { Timers } from '../timers.ts';
+import { sendRequest, serveRequests, type Streams } from '../../daemon/net/requests.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 const replySchema = z.object({ data: z.unknown().optional(), error: z.string().optional() });
 

@@ -2,7 +2,6 @@
 import type { Server } from 'node:http';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import { type PluginContext, type ItemFailure, PluginError } from '../api.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { Provisioner } from './netboot/provisioner.ts';
 import { Partitions } from './systems/partitions.ts';
 import { Readiness } from './systems/readiness.ts';
@@ -14,6 +13,7 @@ import { listenHttp, sendFile } from './file-server.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { StateFile } from '../../daemon/system/state.ts';
 import { unlessBug } from '../../daemon/base/system-calls.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 export class MetalAgent {
   readonly context: HostContext;

@@ -1,5 +1,4 @@
 /** Commands for bare-metal machines and their operating systems. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   confirmDryRun,
@@ -8,7 +7,7 @@ import {
   hostArg,
   integerFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
   timeoutFlag,
@@ -33,6 +32,7 @@ import type {
   SystemChanges,
   SystemList,
 } from './answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
 
 const hourMs = 3_600_000;
 const acts = {
@@ -126,7 +126,7 @@ export default section('experimental', {
   }),
   'hw ls': command({
     summary: 'List machines that have booted from the network',
-    ...reads,
+    ...readOnlyAccess,
     otherEnv: 'forward',
     examples: ['trellis hw ls'],
     answer: typed<MachineList>(),
@@ -136,7 +136,7 @@ export default section('experimental', {
     summary: "Show a machine's hardware, disks and boot timeline",
     about:
       'ID can also be a MAC address, a serial number or a host name. For later changes to the hardware of a host, see `trellis check diff hardware`.',
-    ...reads,
+    ...readOnlyAccess,
     otherEnv: 'forward',
     positionals: [machineArg],
     examples: ['trellis hw show k7m2-9xqa'],
@@ -226,7 +226,7 @@ export default section('experimental', {
   }),
   'hw probe': command({
     summary: "Find the other DHCP servers or the used addresses in this provisioner's subnet",
-    ...reads,
+    ...readOnlyAccess,
     access: 'admin',
     withoutEnv: true,
     flags: [
@@ -288,14 +288,14 @@ export default section('experimental', {
   }),
   'system ls': command({
     summary: 'List the versions of systems, and the progress of an update',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis system ls'],
     answer: typed<SystemList>(),
     view: systemsView,
   }),
   'system show': command({
     summary: "Show a host's system, and the local changes that an update would drop",
-    ...reads,
+    ...readOnlyAccess,
     otherEnv: 'forward',
     positionals: [{ name: 'HOST', param: 'host', complete: 'host', max: 64, isOptional: true }],
     flags: [
@@ -312,7 +312,7 @@ export default section('experimental', {
   }),
   'system diff': command({
     summary: 'List the packages that differ between two versions of a system',
-    ...reads,
+    ...readOnlyAccess,
     otherEnv: 'forward',
     positionals: [systemArg],
     flags: [

@@ -1,6 +1,5 @@
 import { existsSync } from 'node:fs';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { mountKey, type Mount } from '../../daemon/sdk/network.ts';
 import type { MetalAgent } from './agent.ts';
 import { bootOperations } from './operations/boot.ts';
 import { installOperations } from './operations/install.ts';
@@ -8,6 +7,7 @@ import { systemOperations } from './operations/systems.ts';
 import { updateOperations } from './operations/update.ts';
 import { systemBlobs } from './systems/mirror.ts';
 import { metalTopic } from './records.ts';
+import { mountKey, type Mount } from '../../daemon/api/mount.ts';
 
 export default definePlugin({
   operations: (tools) => [

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { open } from 'node:fs/promises';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 /** Starts an HTTP server. A request that fails gets the reason with status 503. */
 export async function listenHttp(

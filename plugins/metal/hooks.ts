@@ -1,7 +1,6 @@
 /** Reports the problems of network boot and of systems, and adds disks and versions to `host show`. */
 import { recordPut, metalFactOf, metalRecords, versionName, runningVersion } from './records.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { type Symptom, objectRefs } from '../../daemon/base/problem.ts';
 import { formatBytes } from '../../daemon/base/sizes.ts';
 import { firstOf } from '../../crdt/listed.ts';
@@ -10,8 +9,10 @@ import { provisionerRole } from './schema.ts';
 import { provisionersOf } from './netboot/machines.ts';
 import { latestSystemUpdate } from './service.ts';
 import { systemStatus } from './systems/status.ts';
-import { recoveryRole } from '../../daemon/sdk/network.ts';
 import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { recoveryRole } from '../../daemon/member/blob-replicas.ts';
 
 function updateIn(node: NodeApi, state: 'failed' | 'running') {
   return latestSystemUpdate(node) === null

@@ -1,7 +1,7 @@
 /** Declares the provisioners' ports, and describes changes in a plan. */
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
-import { explainObjects } from '../../daemon/sdk/plan.ts';
 import { bootPort } from './constants.ts';
+import { explainObjects } from '../../daemon/plan/explain/named-objects.ts';
 
 export default definePlanHooks({
   ports: ({ netboot = [] }) =>

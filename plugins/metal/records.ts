@@ -1,7 +1,6 @@
 /** The records that operators write and the status that hosts publish, with their validation. */
 import { z } from 'zod';
 import { memoized } from '../../crdt/memoized.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash } from '../../crdt/ids.ts';
@@ -11,6 +10,7 @@ import { defineFact, type Topic } from '../../crdt/facts/topic.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { slotFiles } from './constants.ts';
 import { updateStates } from './answers.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 const text = z.string().transform((one) => one.slice(0, 300).replaceAll(/\p{C}/gu, '?'));
 const hash = z

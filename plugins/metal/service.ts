@@ -1,8 +1,8 @@
 /** Tells other plugins about the latest update of the operating system. */
 import { memoized } from '../../crdt/memoized.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { type SystemUpdate, parseMetal } from './records.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 const updateIn = memoized(
   ({ systems = [] }: PlanInputs): SystemUpdate | null =>

@@ -1,11 +1,5 @@
 /** Samples usage and availability on this host, and answers queries for the history and the metrics. */
 import type { HostId } from '../../crdt/ids.ts';
-import { failedOver, type Metric, type MetricsService } from '../../daemon/sdk/usage.ts';
-import { situationOf } from '../../daemon/sdk/findings.ts';
-import { findHost } from '../../daemon/sdk/operations.ts';
-import type { UsageHistory } from '../../daemon/sdk/answers.ts';
-import { worldOf } from '../../daemon/sdk/leases.ts';
-import { serviceStates } from '../../daemon/sdk/services.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import { logsKey } from '../logs/service.ts';
 import { vaultHosts } from '../secrets/service.ts';
@@ -13,6 +7,14 @@ import { hostAvailability, serviceAvailability } from './availability.ts';
 import { environmentMetrics, publishEveryMs, usageFacts, usageTopic } from './exporter.ts';
 import { readHistory } from './history.ts';
 import { Recorder, sourceOf, type Availability } from './records.ts';
+import { failedOver } from '../../daemon/health/load/failovers.ts';
+import type { Metric } from '../../daemon/health/load/prometheus.ts';
+import type { MetricsService } from '../../daemon/health/load/metrics-service.ts';
+import { situationOf } from '../../daemon/health/situation.ts';
+import { findHost } from '../../daemon/operations/find-host.ts';
+import type { UsageHistory } from '../../daemon/answers/load.ts';
+import { worldOf } from '../../daemon/health/state/lease-view.ts';
+import { serviceStates } from '../../daemon/health/services/service-states.ts';
 
 const tickMs = 5_000;
 /** After a longer pause of the daemon, the time in between is unknown. */

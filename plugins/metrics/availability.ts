@@ -1,8 +1,8 @@
 /** Decides whether each host and service is up, from this host's point of view. */
 import type { HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { Availability } from './records.ts';
-import type { ServiceStatus } from '../../daemon/sdk/services.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { ServiceStatus } from '../../daemon/health/services/service-status.ts';
 
 const joiningMsMax = 60_000;
 

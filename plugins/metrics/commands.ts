@@ -1,5 +1,5 @@
 /** The command that prints the Grafana dashboard. */
-import { section } from '../../daemon/sdk/commands.ts';
+import { section } from '../../daemon/commands/command.ts';
 
 export default section('looking', {
   'metrics dashboard': {

@@ -1,8 +1,8 @@
 /** Records 35 days of usage and availability, and exports metrics to Prometheus. */
-import { metricsKey } from '../../daemon/sdk/usage.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
 import { MetricsAgent } from './agent.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
+import { metricsKey } from '../../daemon/health/load/metrics-service.ts';
 
 export default definePlugin({
   host: (context) => {

@@ -1,17 +1,15 @@
 /** The Prometheus metrics of all hosts and services. Hosts publish their usage only while one of them is scraped. */
 import { z } from 'zod';
-import type { Metric, MetricSample } from '../../daemon/sdk/usage.ts';
-import {
-  findingsIn,
-  isInformational,
-  protectionStates,
-  type Situation,
-} from '../../daemon/sdk/findings.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { isJoining, serviceAvailability } from './availability.ts';
-import type { UsageName } from '../../daemon/sdk/answers.ts';
 import { flagOrFalse, recordOf } from '../../crdt/shapes.ts';
 import { defineFact } from '../../crdt/facts/topic.ts';
+import type { Metric, MetricSample } from '../../daemon/health/load/prometheus.ts';
+import { findingsIn } from '../../daemon/health/findings/findings.ts';
+import { isInformational } from '../../daemon/answers/finding-kinds.ts';
+import { protectionStates } from '../../daemon/answers/protection.ts';
+import type { Situation } from '../../daemon/health/situation.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { UsageName } from '../../daemon/answers/load.ts';
 
 const amounts = recordOf(z.number());
 export const usageTopic = defineFact(

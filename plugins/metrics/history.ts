@@ -1,12 +1,12 @@
 /** Reads the usage and availability of one host or service from the records in the log. */
 import type { HostId } from '../../crdt/ids.ts';
 import { refuse } from '../../daemon/base/errors.ts';
-import { sum, usageNames } from '../../daemon/sdk/usage.ts';
-import { isoOf } from '../../daemon/sdk/cluster.ts';
-import type { UsageHistory, UsageName } from '../../daemon/sdk/answers.ts';
 import type { FoundLine, Logs } from '../logs/service.ts';
 import { observer, resolutions, sourceOf, type HistoryRecord, type Resolution } from './records.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
+import { sum, usageNames } from '../../daemon/answers/usage.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
+import type { UsageHistory, UsageName } from '../../daemon/answers/load.ts';
 
 /** Longer periods are read from the hourly records. */
 const fineMsMax = 48 * resolutions['1h'];
@@ -70,7 +70,7 @@ export async function readHistory(
     };
   });
   return {
-    start: isoOf(startMs),
+    start: isoTime(startMs),
     stepMs,
     usage,
     upMs: steps.map(({ upMs }) => upMs),
@@ -78,7 +78,7 @@ export async function readHistory(
     // A warning is a gap in the log.
     failovers: lines
       .filter(({ level }) => level !== 'warn')
-      .map(({ atMs, text, host }) => ({ at: isoOf(atMs), service: text, host })),
+      .map(({ atMs, text, host }) => ({ at: isoTime(atMs), service: text, host })),
     unread: [...unread],
   };
 }

@@ -2,8 +2,8 @@
  * Sums samples into the records of the history. Each record is one line of JSON in the log, whose source names its
  * resolution and its object, such as 'metrics/1h/service/shop'. Samples are recorded at both resolutions.
  */
-import { usageNames, type Usage } from '../../daemon/sdk/usage.ts';
-import type { UsageName } from '../../daemon/sdk/answers.ts';
+import { usageNames, type Usage } from '../../daemon/answers/usage.ts';
+import type { UsageName } from '../../daemon/answers/load.ts';
 
 export const resolutions = { '5m': 300_000, '1h': 3_600_000 } as const;
 export type Resolution = keyof typeof resolutions;

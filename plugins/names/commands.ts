@@ -1,14 +1,14 @@
 /** The command that shows service names. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { hostFlag, reads } from '../../daemon/commands/flags.ts';
-import { table } from '../../daemon/commands/layout.ts';
-import type { Style } from '../../daemon/sdk/cli.ts';
-import type { NameRow } from '../../daemon/sdk/answers.ts';
+import { hostFlag, readOnlyAccess } from '../../daemon/commands/flags.ts';
+import { formatTable } from '../../daemon/commands/layout.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import type { Style } from '../../daemon/commands/terminal.ts';
+import type { NameRow } from '../../daemon/answers/service.ts';
 
 export default section('services', {
   'names show': command({
     summary: 'Show service names and ports, and where this host routes them',
-    ...reads,
+    ...readOnlyAccess,
     flags: [hostFlag('Host to query (default: this host)')],
     examples: ['trellis names show'],
     otherEnv: 'forward',
@@ -28,7 +28,11 @@ function plainNameTable(rows: readonly NameRow[], style: Style): string {
     row.port,
     row.targets.join(' '),
   ]);
-  return table(['IN CONTAINERS', 'ADDRESS', 'ALSO ON HOSTS', 'PORT', 'TARGETS'], lines, style);
+  return formatTable(
+    ['IN CONTAINERS', 'ADDRESS', 'ALSO ON HOSTS', 'PORT', 'TARGETS'],
+    lines,
+    style,
+  );
 }
 
 /** Formats the `trellis names show` table for an environment whose services do not have their own IP addresses yet. */
@@ -39,5 +43,5 @@ function longNameTable(rows: readonly NameRow[], style: Style): string {
     row.number === null ? row.address : `${row.address}:${row.number}/${row.protocol}`,
     row.targets.join(' '),
   ]);
-  return table(['NAME', 'PORT', 'ADDRESS', 'TARGETS'], lines, style);
+  return formatTable(['NAME', 'PORT', 'ADDRESS', 'TARGETS'], lines, style);
 }

@@ -8,13 +8,16 @@ import type { Service, ServicePort } from '../../crdt/objects.ts';
 import { unlistedPortsOf } from '../../crdt/containers/image-ports.ts';
 import { serviceAddressOf } from '../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../crdt/addresses/virtual-address.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { isRoutable } from '../../daemon/sdk/plan.ts';
-import type { NameRow } from '../../daemon/sdk/answers.ts';
-import { callOf, findHost, handle, runOn } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type Operation } from '../../daemon/operations/operation.ts';
-import { hostFactOf, instancesOf, serviceName } from '../../daemon/sdk/services.ts';
 import { namesPlugin } from './host/names.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { isRoutable } from '../../daemon/plan/render/render-settings.ts';
+import type { NameRow } from '../../daemon/answers/service.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../daemon/operations/find-host.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { hostFactOf, instancesOf } from '../../daemon/health/state/host-rows.ts';
+import { serviceName } from '../../daemon/operations/services/named-service.ts';
 
 export const namesOperations: readonly Operation[] = [
   handle(commands['names show'], (context, given) => {

@@ -1,13 +1,14 @@
 /** Lets `doctor` test this host's advertised address from inside a container. */
-import { good, warn, type CheckResult } from '../../daemon/sdk/health.ts';
-import { selfHost } from '../../daemon/sdk/operations.ts';
-import { hostFactOf } from '../../daemon/sdk/services.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { isRoutable, reportedInstances } from '../../daemon/sdk/plan.ts';
 import { runTool } from '../../daemon/system/tools.ts';
 import { pidAt } from './host/connections.ts';
 import { isIpv4 } from './host/usable-routes.ts';
 import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
+import { good, warn, type CheckResult } from '../../daemon/health/check-result.ts';
+import { selfHost } from '../../daemon/member/self.ts';
+import { hostFactOf } from '../../daemon/health/state/host-rows.ts';
+import { isRoutable } from '../../daemon/plan/render/render-settings.ts';
+import { reportedInstances } from '../../daemon/plan/reported.ts';
 
 const unreachable = 3;
 const client = `net.connect(process.argv[2], process.argv[1], process.exit)

@@ -12,7 +12,6 @@ import {
   type EncryptionStage,
   type TunnelFact,
 } from '../../crdt/facts/tunnel-fact.ts';
-import { addressPort } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import { hostError, hostFailure } from '../shared/host-error.ts';
 import { hasNetAdmin } from '../shared/network-rules.ts';
@@ -36,6 +35,7 @@ import {
   type Peer,
 } from './mesh.ts';
 import { defineState, StateFile } from '../../daemon/system/state.ts';
+import { addressPort } from '../../daemon/net/format-address.ts';
 
 const [text, nullable] = [z.string(), z.string().nullable()];
 const stored = z.object({

@@ -1,14 +1,14 @@
 /** Commands for the private network between hosts. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { reads } from '../../daemon/commands/flags.ts';
-import { table } from '../../daemon/commands/layout.ts';
-import type { NetworkAnswer } from '../../daemon/sdk/answers.ts';
+import { readOnlyAccess } from '../../daemon/commands/flags.ts';
+import { formatTable } from '../../daemon/commands/layout.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import type { NetworkAnswer } from '../../daemon/map/connections.ts';
 
 export default section('looking', {
   'network show': command({
     summary: 'Show the private network and how each pair of hosts is connected',
     about: 'Turn it on or off with `trellis env set network.encrypt`.',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis network show'],
     answer: typed<NetworkAnswer>(),
     view: ({ encryption, range, mtu, hosts, pairs, omittedPairs }, { style }) => {
@@ -18,12 +18,12 @@ export default section('looking', {
       if (pairs.length + omittedPairs === 0) return `${head} A single machine needs no tunnel.`;
       return [
         `${head}\n`,
-        table(
+        formatTable(
           ['HOST', 'ADDRESS', 'STATE', 'DETAILS'],
           hosts.map(({ name, address, state, details }) => [name, address ?? '-', state, details]),
           style,
         ),
-        table(
+        formatTable(
           ['HOSTS', 'PATH', 'DETAILS'],
           pairs.map(({ from, to, path, details }) => [`${from} - ${to}`, path, details]),
           style,
@@ -34,7 +34,7 @@ export default section('looking', {
   }),
   'network routes': command({
     summary: 'List the networks of this host that the private network must not overlap',
-    ...reads,
+    ...readOnlyAccess,
     answer: typed<{ readonly host: string; readonly routes: readonly string[] }>(),
   }),
 });

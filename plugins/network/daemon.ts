@@ -2,16 +2,17 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { tunnelTopic } from '../../crdt/facts/tunnel-fact.ts';
-import { handle, selfHost } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { withReconcile } from '../../daemon/sdk/member.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { TunnelAgent } from './agent.ts';
 import commands from './commands.ts';
 import { Device } from './host/device.ts';
 import { hostRoutes } from './host/routes.ts';
 import { networkStatus } from './operations/status.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { selfHost } from '../../daemon/member/self.ts';
+import { withReconcile } from '../../daemon/process/reconcile/reconciler.ts';
 
 /** The plugins that send or admit traffic between hosts. */
 const carriers = new Set(['names', 'firewall', 'balancer']);

@@ -19,10 +19,11 @@ import { isHeld } from '../../crdt/held-hosts.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { isWitness } from '../../crdt/witness-hosts.ts';
-import { addressPort } from '../../daemon/sdk/network.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { mtuMin } from './schema.ts';
 import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
+import { addressPort } from '../../daemon/net/format-address.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export interface Member extends HostView {
   readonly fact: HostFact | undefined;

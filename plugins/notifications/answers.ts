@@ -1,5 +1,5 @@
 /** The responses of the `channel` commands. */
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/basics.ts';
 
 export interface ChannelRow {
   readonly name: string;

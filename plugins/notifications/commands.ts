@@ -1,21 +1,25 @@
 /** Commands for notification channels. None of them shows a URL. */
-import { command, edited, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
+import type { ChannelAdded, ChannelRow, ChannelTest } from './answers.ts';
+import { channelTypes } from './schema/channel-types.ts';
+import { formatDuration } from '../../crdt/durations.ts';
 import {
   booleanFlag,
   dryRunFlag,
   editFlags,
   hostFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
   waitTimeLimitMs,
-} from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import type { ChannelAdded, ChannelRow, ChannelTest } from './answers.ts';
-import { channelTypes } from './schema/channel-types.ts';
-import { formatDuration } from '../../crdt/durations.ts';
-import { recordTable } from '../../daemon/commands/layout.ts';
+  recordTable,
+  command,
+  section,
+  typed,
+  editView,
+  type ViewContext,
+} from '../../daemon/sdk/commands.ts';
+import type { EditAnswer } from '../../daemon/sdk/basics.ts';
 
 const name = { name: 'NAME', param: 'name', complete: 'channel', isName: true } as const;
 const duration = { kind: 'duration', value: 'TIME', max: 7 * 86_400_000 } as const;
@@ -23,7 +27,7 @@ const duration = { kind: 'duration', value: 'TIME', max: 7 * 86_400_000 } as con
 export default section('desired state', {
   'channel ls': command({
     summary: 'List notification channels, with their last delivery and error',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis channel ls'],
     answer: typed<readonly ChannelRow[]>(),
     view: channelTable,
@@ -100,7 +104,7 @@ export default section('desired state', {
     flags: editFlags,
     examples: ['trellis channel rm phone'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
   }),
 });
 
@@ -137,5 +141,5 @@ export function addedText(data: ChannelAdded, context: ViewContext): string {
   const stored =
     data.storedIn === undefined ? [] : [`stored the URL in the secret ${data.storedIn}`];
   const isOnlyUrl = stored.length > 0 && data.hash === null && !data.warnings?.length;
-  return [...stored, ...(isOnlyUrl ? [] : [edited(data, context).trimEnd()]), ...test].join('\n');
+  return [...stored, ...(isOnlyUrl ? [] : [editView(data, context).trimEnd()]), ...test].join('\n');
 }

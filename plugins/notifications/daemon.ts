@@ -1,13 +1,12 @@
 /** Sends findings to notification channels. */
 import { z } from 'zod';
-import { reasonOf } from '../../daemon/base/errors.ts';
-import { findingsIn, situationOf } from '../../daemon/sdk/findings.ts';
-import { definePlugin } from '../../daemon/process/plugin.ts';
 import { notificationsTopic, ledgerShape } from './ledger.ts';
 import { channelOperations } from './operations.ts';
 import { Sender, senderKey } from './sender.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { defineState, StateFile } from '../../daemon/system/state.ts';
+import { reasonOf } from '../../daemon/sdk/basics.ts';
+import { definePlugin, findingsIn, situationOf } from '../../daemon/sdk/daemon.ts';
+import { defineState, StateFile } from '../../daemon/sdk/system.ts';
 
 const deliveredState = defineState({
   name: 'delivered.json',

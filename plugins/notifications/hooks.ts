@@ -1,7 +1,6 @@
 /** Reports channels that cannot be reached. The other channels send that finding. */
-import { objectRefs } from '../../daemon/base/problem.ts';
-import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { activeChannels, channelRow } from './status.ts';
+import { objectRefs, defineHooks } from '../../daemon/sdk/hooks.ts';
 
 export default defineHooks({
   checks: [

@@ -1,7 +1,6 @@
 /** What a sender has delivered to a channel. Senders publish their ledgers and merge those of the others. */
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import {
   textOrEmpty,
   numberOrZero,
@@ -12,6 +11,7 @@ import {
   parseAs,
 } from '../../crdt/shapes.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 const itemsMax = 400;
 

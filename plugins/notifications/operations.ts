@@ -2,19 +2,6 @@
 import { pointerOf } from '../../crdt/document/leaves.ts';
 import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';
-import { ClusterError, invalid, reasonOf } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { removalPuts } from '../../daemon/sdk/apply.ts';
-import { assertRole, editAndPlan, objectIds, tryDocument } from '../../daemon/sdk/edits.ts';
-import {
-  callOf,
-  handle,
-  runOn,
-  type HostTools,
-  type ParamsOf,
-} from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/operation.ts';
-import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { mailRelays } from '../servers/service.ts';
 import type { ChannelAdded, ChannelTest } from './answers.ts';
 import commands from './commands.ts';
@@ -28,7 +15,23 @@ import {
 import { urlError, urlExamples } from './schema/channel-types.ts';
 import { senderKey } from './sender.ts';
 import { activeChannels, channelRow, onlineSenders, setupError } from './status.ts';
-import { definedFields } from '../../daemon/base/defined.ts';
+import { ClusterError, invalid, reasonOf, definedFields } from '../../daemon/sdk/basics.ts';
+import {
+  nodeOf,
+  assertRole,
+  editAndPlan,
+  objectIds,
+  tryDocument,
+  callOf,
+  handle,
+  runOn,
+  type Operation,
+  type OperationContext,
+  type ParamsOf,
+  type HostTools,
+} from '../../daemon/sdk/operations.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { removalPuts } from '../../daemon/sdk/daemon.ts';
 
 type AddParams = ParamsOf<(typeof commands)['channel add']>;
 

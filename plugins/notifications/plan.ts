@@ -1,6 +1,5 @@
 /** Describes the changes to channels in a plan. */
-import { explainObjects } from '../../daemon/sdk/plan.ts';
-import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
+import { definePlanHooks, explainObjects } from '../../daemon/sdk/plan.ts';
 
 export default definePlanHooks({
   explain: (before, after) =>

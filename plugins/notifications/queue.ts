@@ -1,9 +1,10 @@
 /** Decides what one sender must send to one channel. It does no I/O and has no timers. */
 import { count } from '../../crdt/listed.ts';
-import { ranks, type Finding } from '../../daemon/sdk/findings.ts';
-import { keyOf } from '../../daemon/base/problem.ts';
 import type { Entry } from './ledger.ts';
 import type { Channel } from './schema.ts';
+import { objectKey } from '../../daemon/sdk/hooks.ts';
+import { findingRanks } from '../../daemon/sdk/daemon.ts';
+import type { Finding } from '../../daemon/sdk/basics.ts';
 
 /** A finding is resolved when it has been absent for this long. */
 const quietMs = 120_000;
@@ -111,7 +112,7 @@ export class ChannelQueue {
 }
 
 function mainObject({ objects: [first] }: Finding): string {
-  return first === undefined ? '' : keyOf(first).slice(0, 100);
+  return first === undefined ? '' : objectKey(first).slice(0, 100);
 }
 
 /** Selects the findings for a channel. Those beyond its limit share one finding. */
@@ -121,7 +122,7 @@ function wantedFindings(
 ): readonly Finding[] {
   const all = findings.filter(
     (one) =>
-      one.rank < ranks.inProgress &&
+      one.rank < findingRanks.inProgress &&
       // These events stay a finding for a minute, however short the outage was. Lasting effects have their own findings.
       !/^event:(lease|failover)\./.test(one.id) &&
       one.acknowledged === null &&
@@ -148,7 +149,7 @@ function existence(findings: readonly Finding[]): (entry: Entry) => boolean {
     findings.flatMap(({ kind, objects }) =>
       objects
         .filter((one) => one.kind === 'alert' || kind === 'host' || kind === 'voters')
-        .map(keyOf),
+        .map(objectKey),
     ),
   );
   for (const name of findings.flatMap(({ down = [] }) => down)) covered.add(`service ${name}`);

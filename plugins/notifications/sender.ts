@@ -1,7 +1,4 @@
 /** Sends findings to the channels for which this host is a sender, and publishes what it has delivered. */
-import { reasonOf } from '../../daemon/base/errors.ts';
-import type { Finding } from '../../daemon/sdk/findings.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../api.ts';
 import {
   shorten,
@@ -24,7 +21,9 @@ import { ChannelQueue, type Item } from './queue.ts';
 import type { Channel } from './schema.ts';
 import { activeChannels, onlineSenders } from './status.ts';
 import { backoff } from '../timers.ts';
-import type { HostContext } from '../../daemon/process/plugin.ts';
+import { reasonOf, type Finding } from '../../daemon/sdk/basics.ts';
+import type { HostContext } from '../../daemon/sdk/daemon.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export const senderKey: PluginKey<Pick<Sender, 'test'>> = 'notification-sender';
 

@@ -1,11 +1,12 @@
 /** The state of each channel, as any host can derive it. */
 import type { HostView } from '../../crdt/model.ts';
-import { isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { mailRelays } from '../servers/service.ts';
 import type { ChannelRow } from './answers.ts';
 import { publishedLedgers } from './ledger.ts';
 import { secretOf, type Channel } from './schema.ts';
 import { sendersOf } from './service.ts';
+import { isoTime } from '../../daemon/sdk/basics.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export function activeChannels(node: NodeApi): readonly Channel[] {
   const plan = node.committedPlan();
@@ -51,7 +52,7 @@ export function channelRow(node: NodeApi, channel: Channel): ChannelRow {
     source,
     senders: senders.map((one) => one.name),
     state: isFailing ? 'failing' : deliveredMs === 0 ? 'unused' : 'ok',
-    deliveredAt: deliveredMs === 0 ? null : isoOf(deliveredMs),
+    deliveredAt: deliveredMs === 0 ? null : isoTime(deliveredMs),
     error: setup ?? (failure === undefined ? null : `${failure.error} (from ${failure.host.name})`),
   };
 }

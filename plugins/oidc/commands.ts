@@ -3,19 +3,15 @@ import {
   localFileFlag,
   mutation,
   projectsFlag,
-  reads,
+  readOnlyAccess,
   stringFlag,
   waitTimeLimitMs,
 } from '../../daemon/commands/flags.ts';
 import { recordTable } from '../../daemon/commands/layout.ts';
-import type { LoginAnswer } from '../../daemon/sdk/answers.ts';
-import {
-  command,
-  formatPermissions,
-  section,
-  typed,
-  type ViewContext,
-} from '../../daemon/sdk/commands.ts';
+import type { LoginAnswer } from '../../daemon/answers/operator.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { formatPermissions } from '../../daemon/commands/views/operators.ts';
+import type { ViewContext } from '../../daemon/commands/terminal.ts';
 
 export interface GroupMapping {
   /** The group as the issuer names it. */
@@ -139,7 +135,7 @@ export default section('cluster', {
   }),
   'oidc show': command({
     summary: 'Show the issuer, the redirect URIs and the mapped groups',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis oidc show'],
     answer: typed<OidcStatus>(),
     view: statusText,
@@ -153,13 +149,13 @@ export default section('cluster', {
   }),
   'oidc offer': command({
     summary: "Tell the login form whether this host offers single sign-on, and the issuer's name",
-    ...reads,
+    ...readOnlyAccess,
     access: 'public',
     answer: typed<{ readonly issuer: string | null }>(),
   }),
   'oidc start': command({
     summary: "Return the issuer's URL at which a person logs in",
-    ...reads,
+    ...readOnlyAccess,
     access: 'public',
     answer: typed<{ readonly url: string }>(),
   }),

@@ -3,10 +3,10 @@ import { z } from 'zod';
 import commands from './commands.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
 import { finishLogin, offeredIssuer, startLogin } from './login.ts';
 import { mapGroup, unmapGroup } from './mappings.ts';
 import { setIssuer, statusOf, turnOff } from './setup.ts';
+import { handle } from '../../daemon/operations/handle.ts';
 
 const secret = z
   .string()

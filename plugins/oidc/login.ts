@@ -2,14 +2,14 @@
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import { memberOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import type { LoginAnswer } from '../../daemon/sdk/answers.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { HostTools } from '../../daemon/sdk/operations.ts';
 import { secretSource } from '../api.ts';
 import type { GroupChoice, GroupMapping } from './commands.ts';
 import { keySecretOf, mappingsOf } from './mappings.ts';
 import { clientSecretName, type Issuer } from './schema.ts';
 import { signsForPeople } from './service.ts';
+import type { LoginAnswer } from '../../daemon/answers/operator.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
 
 export function offeredIssuer(node: NodeApi): Issuer | null {
   const self = node.hosts().find(({ id }) => id === node.self.host);

@@ -6,9 +6,12 @@ import { clusterName } from '../../crdt/compose/project-name.ts';
 import { hex } from '../../crdt/ids.ts';
 import { invalid, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { callOf, notFound, permissionList, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { createToken, revokeToken, rosterOf } from '../tokens/service.ts';
 import type { default as commands, GroupMapping } from './commands.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { notFound } from '../../daemon/base/only-match.ts';
+import { permissionList } from '../../daemon/operations/operators/permission-list.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
 
 export function keySecretOf({ name }: Pick<GroupMapping, 'name'>): string {
   return signOnSecretPrefix + name;

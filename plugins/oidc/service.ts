@@ -5,7 +5,7 @@ import { memoized } from '../../crdt/memoized.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import { isWitness } from '../../crdt/witness-hosts.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 /** Any host may serve the web UI. Witnesses and rented hosts are less trusted, and get no keys. */
 export function signsForPeople(host: HostView): boolean {

@@ -3,15 +3,17 @@ import { X509Certificate } from 'node:crypto';
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import { invalid, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { regularMembers } from '../../daemon/sdk/cluster.ts';
-import { editDocument, reportBypass } from '../../daemon/sdk/edits.ts';
-import { addressPort } from '../../daemon/sdk/network.ts';
-import { assertLevelEverywhere, type ParamsOf } from '../../daemon/sdk/operations.ts';
-import { hostFactOf } from '../../daemon/sdk/services.ts';
 import type { default as commands, OidcStatus } from './commands.ts';
 import { mappingsOf, storeKey, unmapGroup } from './mappings.ts';
 import { clientSecretName, issuerPut, oidcLevel, type Issuer } from './schema.ts';
 import { signsForPeople } from './service.ts';
+import { regularMembers } from '../../daemon/exclusive/members.ts';
+import { editDocument } from '../../daemon/operations/edit-document.ts';
+import { reportBypass } from '../../daemon/operations/planning/approval.ts';
+import { addressPort } from '../../daemon/net/format-address.ts';
+import { assertLevelEverywhere } from '../../daemon/operations/operators/permission-list.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
+import { hostFactOf } from '../../daemon/health/state/host-rows.ts';
 
 export async function setIssuer(
   context: OperationContext,

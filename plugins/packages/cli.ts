@@ -1,21 +1,19 @@
 /** Implements `trellis import`. The daemon gets the package's exact bytes, and checks the signature itself. */
 import { createReadStream, existsSync } from 'node:fs';
 import path from 'node:path';
-import {
-  askForConfirmation,
-  callOperation,
-  makeStyle,
-  show,
-  unreadable,
-  type Params,
-} from '../../daemon/sdk/cli.ts';
-import { applyFile, printNotes } from '../../daemon/sdk/cli-files.ts';
-import { planLines, type Run } from '../../daemon/sdk/commands.ts';
 import { ClusterError, invalid } from '../../daemon/base/errors.ts';
-import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 import { shippedNames } from './names.ts';
 import { Timers } from '../timers.ts';
 import { systemClock } from '../../daemon/base/clock.ts';
+import { askForConfirmation } from '../../daemon/commands/confirm.ts';
+import { callOperation, printAnswer } from '../../daemon/cli/show.ts';
+import { makeStyle } from '../../daemon/commands/terminal.ts';
+import { unreadable } from '../../daemon/system/unreadable.ts';
+import type { Params } from '../../daemon/commands/client.ts';
+import { applyFile, printNotes } from '../../daemon/cli/file-call.ts';
+import { planLines } from '../../daemon/commands/views/parts.ts';
+import type { Run } from '../../daemon/commands/spec.ts';
+import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
 
 export async function run(run: Run): Promise<number> {
   const { name: place = '', hints, envFile } = run.params as Readonly<Record<string, string>>;
@@ -34,7 +32,7 @@ export async function run(run: Run): Promise<number> {
     envFile: envFile && (await read(envFile)),
   };
   const [params, dry] = await preview(run, { ...run.params, ...files, name: path.basename(base) });
-  if (params['dryRun'] === true) show(run, dry);
+  if (params['dryRun'] === true) printAnswer(run, dry);
   else {
     const deleted = dry.pruned.map((object) => `delete ${object}`);
     await askForConfirmation(run, [...planLines(dry.plan!, makeStyle(false)), ...deleted]);

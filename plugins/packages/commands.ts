@@ -1,7 +1,14 @@
-import { applyReport, command, fileFlags, section, typed } from '../../daemon/sdk/commands.ts';
-import { booleanFlag, changes, expectedPlanParam, waitFlags } from '../../daemon/commands/flags.ts';
-import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
+import {
+  booleanFlag,
+  editsConfiguration,
+  expectedPlanParam,
+  waitFlags,
+} from '../../daemon/commands/flags.ts';
 import { shippedNames } from './names.ts';
+import { applyReport } from '../../daemon/commands/views/desired.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { fileFlags } from '../../daemon/commands/core/desired.ts';
+import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
 
 const file = { kind: 'string', value: 'FILE', complete: 'file' } as const;
 const named = { kind: 'string', value: 'NAME', isName: true } as const;
@@ -10,7 +17,7 @@ export default section('desired state', {
   import: command({
     summary: 'Deploy a signed package or a shipped data service',
     about: `PACKAGE is a Compose or desired-state file, its HTTPS URL, or one of ${shippedNames.join(', ')}. A file needs a signature in PACKAGE.sig from one of its role's signers. For a Compose file, --set sets variables.`,
-    ...changes,
+    ...editsConfiguration,
     privilege: 'depends',
     positionals: [{ name: 'PACKAGE', param: 'name', complete: 'file', min: 1, max: 200 }],
     flags: [

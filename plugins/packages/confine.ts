@@ -11,9 +11,9 @@ import {
 } from '../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { fileError } from '../../daemon/sdk/apply.ts';
 import { refuse, type Converted, type Given } from './input.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { fileError } from '../../daemon/operations/desired/file-errors.ts';
 
 const allowed: readonly ObjectKind[] = ['service', 'storage', 'site', 'value', 'file', 'secret'];
 type Placed = { name: string; source?: string; role?: string; lb?: string; service?: string };

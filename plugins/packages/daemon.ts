@@ -1,16 +1,20 @@
 /** Checks a package, and applies it like any other file. */
 import { z } from 'zod';
 import { commandSource } from '../../crdt/kinds/object.ts';
-import { applyParsed, parse, unknownRole } from '../../daemon/sdk/apply.ts';
-import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
-import { newRolePuts, objectIds, valueParam } from '../../daemon/sdk/edits.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
 import commands from './commands.ts';
 import { confine } from './confine.ts';
 import { inputOf, type Converted, type Given } from './input.ts';
 import { checkSignature, signerFor } from './signature.ts';
+import { applyParsed } from '../../daemon/operations/desired/run-apply.ts';
+import { parse } from '../../daemon/operations/desired/compare-file.ts';
+import { unknownRole } from '../../daemon/compose/read-project.ts';
+import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
+import { newRolePuts } from '../../daemon/operations/hosts/first-role.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import { valueParam } from '../../daemon/operations/desired/file-edits.ts';
+import { handle } from '../../daemon/operations/handle.ts';
 
 const upload = z
   .base64()

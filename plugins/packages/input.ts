@@ -5,18 +5,17 @@ import { parse } from 'yaml';
 import { plainName } from '../../crdt/compose/project-name.ts';
 import { decodeFile } from '../../crdt/file/file-text.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import {
-  ExtraFiles,
-  isComposeText,
-  readProject,
-  type ComposeClient,
-  type DesiredInput,
-} from '../../daemon/sdk/apply.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import { callOf, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type commands from './commands.ts';
 import { shippedNames } from './names.ts';
+import { ExtraFiles } from '../../daemon/compose/extra-files.ts';
+import { isComposeText } from '../../daemon/compose/compose-text.ts';
+import { readProject, type ComposeClient } from '../../daemon/compose/read-project.ts';
+import type { DesiredInput } from '../../daemon/compose/file-input.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
+import { notFound } from '../../daemon/base/only-match.ts';
 
 type Uploads = Partial<Record<'content' | 'signature', string | undefined>>;
 export type Given = ParamsOf<typeof commands.import> & Uploads;

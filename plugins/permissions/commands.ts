@@ -3,13 +3,14 @@ import {
   editFlags,
   mutation,
   projectArg,
-  reads,
+  readOnlyAccess,
   stringsFlag,
   waitTimeLimitMs,
 } from '../../daemon/commands/flags.ts';
 import { listView } from '../../daemon/commands/layout.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { editView } from '../../daemon/commands/views/edits.ts';
 
 export interface GrantRow {
   readonly project: string;
@@ -49,7 +50,7 @@ const changesGrants = {
     ...editFlags,
   ],
   audited: ['domain', 'port', 'network', 'image', 'service'],
-  view: edited,
+  view: editView,
 } as const;
 
 export default section('cluster', {
@@ -69,7 +70,7 @@ export default section('cluster', {
   }),
   'project owners': command({
     summary: 'List the owners of domains, private images, storage and uploaded files',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis project owners'],
     answer: typed<readonly OwnerRow[]>(),
     view: listView<OwnerRow>('no domains, private images, storage or uploaded files', (row) => ({
@@ -81,7 +82,7 @@ export default section('cluster', {
   }),
   'project grants': command({
     summary: 'List what projects may use outside themselves',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis project grants'],
     answer: typed<readonly GrantRow[]>(),
     view: listView<GrantRow>('no grants; add one with `trellis project grant`', (row) => ({

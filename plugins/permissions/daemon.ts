@@ -4,10 +4,10 @@ import { segmentsOf } from '../../crdt/document/leaves.ts';
 import { Owners } from '../../crdt/privileges/owners.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
 import { changeGrants } from './grants.ts';
 import { projectRules } from './project-rules.ts';
 import { envDoc } from '../../daemon/node-api.ts';
+import { handle } from '../../daemon/operations/handle.ts';
 
 export default definePlugin({
   projectRules,

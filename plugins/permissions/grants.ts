@@ -18,11 +18,11 @@ import {
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import { invalid, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import { editAndPlan } from '../../daemon/sdk/edits.ts';
-import type { ParamsOf } from '../../daemon/sdk/operations.ts';
 import type commands from './commands.ts';
 import { envDoc } from '../../daemon/node-api.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
 
 interface Grant {
   readonly kind: GrantKind;

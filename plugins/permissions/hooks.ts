@@ -5,15 +5,16 @@ import {
   normalizePath,
 } from '../../crdt/privileges/host-paths.ts';
 import { refuse, invalid } from '../../daemon/base/errors.ts';
-import { editSettings, viewAfter } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { overlapsIn } from './overlaps.ts';
 import { keptReferences } from './kept-references.ts';
 import { refuseNestingInRollout } from './mount-changes.ts';
 import { checkFile } from './limits.ts';
+import { editSettings } from '../../daemon/operations/environments/edit-settings.ts';
+import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 const pathsMax = 64;
 const todo =

@@ -2,9 +2,8 @@
 import { Owners } from '../../crdt/privileges/owners.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { limitedProjects } from '../tokens/service.ts';
-import { envDoc } from '../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../daemon/node-api.ts';
 import type { Check } from '../../daemon/health/check.ts';
 
 type Symptoms = ReturnType<Check['find']>;

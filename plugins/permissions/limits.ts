@@ -16,12 +16,13 @@ import { isSameValue } from '../../crdt/same-value.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { ApplyValues } from '../../daemon/operations/operation-hooks.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { isApprovalOn } from '../../daemon/sdk/edits.ts';
-import { usableBlobs } from '../../daemon/sdk/images.ts';
-import { forbidden } from '../../daemon/sdk/operations.ts';
-import { instancesOf, serviceNamed, servicesOfProject } from '../../daemon/sdk/services.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
+import { usableBlobs } from '../../daemon/operations/desired/uploads.ts';
+import { forbidden } from '../../daemon/operations/environments/access.ts';
+import { instancesOf } from '../../daemon/health/state/host-rows.ts';
+import { serviceNamed, servicesOfProject } from '../../daemon/operations/services/named-service.ts';
 
 const planWaitMs = 5_000;
 

@@ -3,8 +3,7 @@ import { segmentsOf, withPuts, type LeafPut } from '../../crdt/document/leaves.t
 import type { ObjectId } from '../../crdt/ids.ts';
 import { nestedPaths, pathLeaves } from '../../crdt/privileges/nested-mounts.ts';
 import { refuse } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { envDoc } from '../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../daemon/node-api.ts';
 
 /** Services are replaced one at a time, so each new version meets the previous versions of the others. */
 export function refuseNestingInRollout(node: NodeApi, puts: readonly LeafPut[]): void {

@@ -4,8 +4,8 @@ import { importsDirectory } from '../../crdt/compose/imported-paths.ts';
 import { hostSpecificPaths } from '../../crdt/compose/pinning.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import type { ProjectRule } from '../../daemon/operations/operation.ts';
-import type { AnswerTo, CallName, CallParams } from '../../daemon/sdk/operations.ts';
 import { Limits } from './limits.ts';
+import type { AnswerTo, CallName, CallParams } from '../../daemon/commands/call.ts';
 
 interface Rule<Name extends CallName> {
   readonly isStep?: true;

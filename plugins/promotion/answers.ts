@@ -1,7 +1,7 @@
 /** Response types of `promote`, `change …` and `env diff`. */
 import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
-import type { PlanAnswer } from '../../daemon/sdk/answers.ts';
+import type { PlanAnswer } from '../../daemon/answers/edit.ts';
 
 /** A field with its old and new value, formatted for display. Null means that the field is not set. */
 export interface FieldRow {

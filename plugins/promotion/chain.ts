@@ -1,5 +1,5 @@
 /** Finds an environment's neighbors in the chain. */
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 /** Returns the name of the environment or link before this one, or null. */
 export function previousName(node: NodeApi): string | null {

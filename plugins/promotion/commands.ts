@@ -1,19 +1,17 @@
 /** Defines `promote`, `change …` and `env diff`. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   changeNamePattern,
-  changes,
+  editsConfiguration,
   localFileFlag,
   maxFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   serviceTimeoutFlag,
   stringFlag,
   waitFlag,
   watchFlag,
 } from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type {
   ChangeDetails,
   ChangeList,
@@ -28,6 +26,8 @@ import {
   promotionReport,
   publishReport,
 } from './cli/views.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 const list = { max: 1_000, countMax: 1_000, default: [] } as const;
 const whatArg = {
@@ -84,7 +84,7 @@ export default section('desired state', {
     summary: 'Deploy change sets from the previous environment',
     about:
       'Publishes what has changed in the previous environment, merges it into this one field by field, and deploys it. Hosts, instance counts, values, secrets and data stay as they are. WHAT names change sets, labels, projects, services or fields, and defaults to everything that this environment lacks. Nothing is written until every question is answered; --yes refuses open questions.',
-    ...changes,
+    ...editsConfiguration,
     // An operator who may change only the source can still publish.
     access: 'viewer',
     positionals: [whatArg],
@@ -130,7 +130,7 @@ export default section('desired state', {
   }),
   'change ls': command({
     summary: 'List change sets and their status in each environment',
-    ...reads,
+    ...readOnlyAccess,
     flags: [maxFlag],
     examples: ['trellis change ls'],
     answer: typed<ChangeList>(),
@@ -139,7 +139,7 @@ export default section('desired state', {
   'change show': command({
     summary: 'Show the difference that a change set makes, or write it as a file',
     about: 'Without NAME, shows the fields that have not been published yet.',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ ...nameArg, isOptional: true }],
     flags: [
       stringFlag('format', 'FORMAT', 'Print a file for `trellis promote -f`: yaml or json', {
@@ -167,7 +167,7 @@ export default section('desired state', {
   }),
   'change revert': command({
     summary: 'Undo change sets in one environment',
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ ...nameArg, param: 'names', isMany: true, countMin: 1, countMax: 200 }],
     flags: mergeFlags,
     examples: ['trellis change revert 1.3 --wait'],
@@ -188,7 +188,7 @@ export default section('desired state', {
   }),
   'env diff': command({
     summary: 'Show how two environments differ, and why',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [
       { name: 'ENV', param: 'first', complete: 'env', isName: true },
       { name: 'OTHER', param: 'second', complete: 'env', isName: true },

@@ -1,5 +1,4 @@
 /** Promotes changes between environments. */
-import { assertExists, forbidden, handle, mayView } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
 import { laterOf } from './chain.ts';
@@ -10,6 +9,8 @@ import { changeOperations } from './operations/changes.ts';
 import { differences } from './operations/differences.ts';
 import { promote } from './operations/promote.ts';
 import { revert } from './operations/revert.ts';
+import { assertExists, forbidden, mayView } from '../../daemon/operations/environments/access.ts';
+import { handle } from '../../daemon/operations/handle.ts';
 
 /** The images and files of this many of the newest changes are kept even if the last environment has them. */
 const keptChanges = 10;

@@ -9,7 +9,6 @@ import { previousOf } from './chain.ts';
 import { ledgerOf } from './model/ledger.ts';
 import { hotfixesOf } from './operations/differences.ts';
 import { beforeEdit } from './rules/direct-edits.ts';
-import { seedEnvironment } from './operations/seed.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { variablesPointer, localVariables } from '../../crdt/file/project-origin.ts';
 import { settingsOf } from '../../crdt/file/project-settings.ts';
@@ -18,8 +17,9 @@ import { renamed, snapshotOf } from './model/fields.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import { approvalSetting, editAndPlan } from '../../daemon/sdk/edits.ts';
 import { approvesChangesPointer, directPointer } from './schema.ts';
+import { approvalSetting } from '../../daemon/operations/planning/approval-setting.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 
 function rule(
   key: string,
@@ -88,7 +88,6 @@ function localVariablePuts(
 export default defineHooks({
   settings,
   beforeEdit,
-  seedEnvironment,
   prepareApply: (context, file, given) => {
     const puts = localVariablePuts(nodeOf(context).envView(), file, given);
     return Promise.resolve({ puts, write: () => Promise.resolve() });

@@ -1,9 +1,9 @@
 /** What an environment offers to a linked cluster. */
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { changeToJson } from './model/change.ts';
 import { blobsIn } from './model/fields.ts';
 import { ledgerOf } from './model/ledger.ts';
 import { offerOf } from './model/records.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export function publishedFeed(node: NodeApi): readonly object[] {
   const { active } = ledgerOf(node.envView());

@@ -1,14 +1,15 @@
 /** Opens the place that changes are promoted from: an environment of this cluster, a link or a file. */
 import type { Hash } from '../../crdt/ids.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import { ensureBlob } from '../../daemon/sdk/network.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { assertCanActIn, forbidden, mayView, type HostTools } from '../../daemon/sdk/operations.ts';
 import { previousName, previousOf } from './chain.ts';
 import { parseChangeFile } from './model/change-file.ts';
 import { ledgerOf } from './model/ledger.ts';
 import { type Offer, offerSchema } from './model/records.ts';
 import { isLink, pullBlobs, pullFeed } from '../links/service.ts';
+import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
+import { assertCanActIn, forbidden, mayView } from '../../daemon/operations/environments/access.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
 
 export interface Source {
   readonly name: string;

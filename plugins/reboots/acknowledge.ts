@@ -3,16 +3,16 @@ import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
 import { count } from '../../crdt/listed.ts';
 import { problemId } from '../../daemon/base/problem.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import { findHost } from '../../daemon/sdk/operations.ts';
 import { memberOf, nodeOf, sessionOf } from '../../daemon/operations/operation.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { editAndPlan, type EditOptions } from '../../daemon/sdk/edits.ts';
 import { acknowledgeMachine } from '../clones/service.ts';
 import { rebootChecks, refusedCode } from './problems.ts';
 import { acknowledged } from './protocol/rules.ts';
 import { ackPointer } from './schema.ts';
 import { bootStatus, bootStatuses, type BootStatus } from './status.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
+import { findHost } from '../../daemon/operations/find-host.ts';
+import { editAndPlan, type EditOptions } from '../../daemon/operations/planning/planning.ts';
 
 export async function acknowledgeHost(
   context: OperationContext,

@@ -2,8 +2,6 @@
 import { z } from 'zod';
 import type { NodeId } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
-import { sendRequest, serveRequests } from '../../daemon/sdk/network.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import { quarantineReason } from '../clones/service.ts';
 import { OwnBoot } from './own-boot.ts';
@@ -13,6 +11,8 @@ import type { Boots } from './service.ts';
 import { bootStatuses, drainsDisabledHosts, modeOf } from './status.ts';
 import { networkOf, Witness } from './witness.ts';
 import { backoff } from '../timers.ts';
+import { sendRequest, serveRequests } from '../../daemon/net/requests.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const pluginName = 'reboots';
 

@@ -1,7 +1,8 @@
 /** The command that acknowledges a host's reboots and alarms. */
-import { command, editedText, section, typed } from '../../daemon/sdk/commands.ts';
-import { changes, editFlags, hostArg } from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
+import { editsConfiguration, editFlags, hostArg } from '../../daemon/commands/flags.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { editedText } from '../../daemon/commands/views/parts.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 export default section('hosts', {
   'host ack': command({
@@ -9,7 +10,7 @@ export default section('hosts', {
     about:
       'Resets the count of unexpected reboots and enables a disabled host. After a refused boot or a change of hardware, it accepts the machine that now uses ' +
       "the host's key, so first make sure that the machine is yours. It also accepts a host that joined with `invite --hold`.",
-    ...changes,
+    ...editsConfiguration,
     positionals: [hostArg],
     flags: editFlags,
     examples: ['trellis host ack h2', 'trellis host ack h2 --dry-run'],

@@ -1,11 +1,12 @@
 /** Reports reboots, and adds `env set release` and `env set reboots`. */
 import { invalid } from '../../daemon/base/errors.ts';
-import { editAndPlan, parseWindowSetting } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { acknowledgeAlerts } from './acknowledge.ts';
 import { hostNotes, rebootChecks } from './problems.ts';
 import { releasePointer, windowPointer } from './schema.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { parseWindowSetting } from '../../daemon/operations/environments/edit-settings.ts';
 
 function setter(
   key: string,

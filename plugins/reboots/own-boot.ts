@@ -5,13 +5,13 @@ import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { decode, encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
-import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
-import type { KeyPair, Log } from '../../daemon/sdk/cluster.ts';
-import { writeFileDurablySync } from '../../daemon/sdk/store.ts';
 import { bytesSchema } from './protocol/proof.ts';
 import { claimSchema, type Claim } from './protocol/records.ts';
 import { transientCodes } from '../../daemon/system/state.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import type { KeyPair, Log } from '../../daemon/base/ports.ts';
+import { writeFileDurablySync } from '../../daemon/store/durable.ts';
 
 const counterSchema = claimSchema.omit({ key: true }).extend({ isStopped: z.boolean() });
 const keyFileSchema = z.object({ id: z.string(), seed: bytesSchema });

@@ -1,8 +1,6 @@
 /** Reports reboots and withheld secrets as alerts, and as notes about each host. */
 import { count, listed } from '../../crdt/listed.ts';
 import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { HostNote } from '../../daemon/sdk/answers.ts';
 import type { Reboot } from './protocol/records.ts';
 import type { ReleaseStatus } from './protocol/rules.ts';
 import { bootStatuses, drainsDisabledHosts, type BootStatus } from './status.ts';
@@ -10,6 +8,8 @@ import { rebootText, withheldText } from './wording.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { utcSecond } from '../../daemon/base/timestamps.ts';
 import type { Check } from '../../daemon/health/check.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { HostNote } from '../../daemon/answers/host.ts';
 
 /** How long the reboot of a host without volatile secrets is reported. */
 const reportedMs = 3_600_000;

@@ -1,10 +1,10 @@
 /** What the reboots plugin offers to the secrets plugin. */
 import type { HostId, NodeId } from '../../crdt/ids.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../api.ts';
 import { quarantineReason } from '../clones/service.ts';
 import { bootStatuses, modeOf } from './status.ts';
 import { refusalText } from './wording.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export interface Boots {
   /**

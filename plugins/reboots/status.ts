@@ -4,13 +4,14 @@ import { firstLevel } from '../../crdt/levels.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { secretsByRole } from '../../daemon/sdk/plan.ts';
 import { ackSchema, entriesSchema, noAck, type Ack } from './protocol/records.ts';
 import { releaseStatusOf, type Policy, type Report, type ReleaseStatus } from './protocol/rules.ts';
 import { rebootsLevel } from './schema.ts';
 import { bootBeforeUpdate } from '../metal/service.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { secretsByRole } from '../../daemon/plan/files/host-secrets.ts';
 
 const factSchema = z.object({
   v: z.literal(1),

@@ -1,16 +1,6 @@
 /** Checks and records the boots that are presented to this host: as a voter, as a vault host, and its own. */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
-import {
-  addressGroup,
-  envMembers,
-  type Clock,
-  type KeyPair,
-  type NodeApi,
-  type Storage,
-} from '../../daemon/sdk/cluster.ts';
-import { systemCrypto } from '../../daemon/sdk/codes.ts';
-import { isOpen, zoneOffset } from '../../daemon/sdk/schedule.ts';
 import { quarantineReason } from '../clones/service.ts';
 import { isAccepted, Ledger, type Verdict } from './protocol/ledger.ts';
 import { hasQuorum, openProof, voteBytes, type Asker, type Proof } from './protocol/proof.ts';
@@ -19,6 +9,13 @@ import { acceptedByOthers, conflictOf, urgencyOf } from './protocol/rules.ts';
 import { bootStatus, bootsTopic, modeOf, ackOf } from './status.ts';
 import { problemText, rebootText, refusalText } from './wording.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { addressGroup } from '../../daemon/base/address-group.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { Clock, KeyPair, Storage } from '../../daemon/base/ports.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { isOpen } from '../../daemon/plan/schedule/windows.ts';
+import { zoneOffset } from '../../daemon/base/time-zones.ts';
 
 export interface WitnessOptions {
   readonly node: NodeApi;

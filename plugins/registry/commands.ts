@@ -1,6 +1,7 @@
-import { command, imagePattern, section, typed } from '../../daemon/sdk/commands.ts';
 import { mutation, dryRunFlag } from '../../daemon/commands/flags.ts';
-import type { ImageRow } from '../../daemon/sdk/answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { imagePattern } from '../../daemon/commands/core/containers.ts';
+import type { ImageRow } from '../../daemon/answers/image.ts';
 
 export default section('looking', {
   'image tag': command({

@@ -1,7 +1,5 @@
 /** Serves the registry and the rendezvous while a site publishes Trellis itself. */
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
-import { mountKey } from '../../daemon/sdk/network.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
 import commands from './commands.ts';
 import { listPeers, watchIsolation } from './rendezvous.ts';
@@ -9,6 +7,8 @@ import { registryMount } from './server.ts';
 import { tagImage } from './tag.ts';
 import { Uploads, uploadsKey } from './uploads.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
+import { mountKey } from '../../daemon/api/mount.ts';
+import { handle } from '../../daemon/operations/handle.ts';
 
 export default definePlugin({
   operations: (tools) => [

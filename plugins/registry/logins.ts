@@ -1,10 +1,11 @@
 /** Turns the credentials of `docker login`, which come with every request, into an operator's session. */
 import type { SessionId } from '../../crdt/ids.ts';
-import type { Exchange } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
-import { hashToken, randomToken } from '../../daemon/sdk/codes.ts';
-import { parseToken, totpRequirement } from '../../daemon/sdk/trust.ts';
-import { callOf } from '../../daemon/sdk/operations.ts';
+import type { Exchange } from '../../daemon/api/mount.ts';
+import { hashToken, randomToken } from '../../daemon/trust/text-forms.ts';
+import { parseToken } from '../../daemon/trust/token-text.ts';
+import { totpRequirement } from '../../daemon/trust/second-factor.ts';
+import { callOf } from '../../daemon/commands/call.ts';
 
 /** Checking a passphrase is slow, so its result is used for this long. */
 const reuseMs = 600_000;

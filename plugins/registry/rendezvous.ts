@@ -10,11 +10,11 @@ import type { Readable } from 'node:stream';
 import { getCACertificates } from 'node:tls';
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import type { NodeId } from '../../crdt/ids.ts';
-import type { Mount } from '../../daemon/sdk/network.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import { sendJson } from '../docker/images/registry.ts';
 import type { Timers } from '../timers.ts';
+import type { Mount } from '../../daemon/api/mount.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 const intervalMs = 20_000;
 const peersMax = 16;

@@ -3,9 +3,7 @@ import { stat, utimes } from 'node:fs/promises';
 import { finished } from 'node:stream/promises';
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import { imageNameError } from '../../crdt/containers/image-name.ts';
-import { disconnectSignal, type Exchange, type Mount } from '../../daemon/sdk/network.ts';
 import { asClusterError, ClusterError, errorTable } from '../../daemon/base/errors.ts';
-import type { EditSession } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
 import { hashOf, manifestBytesMax, referencedBlobs } from '../docker/images/manifest.ts';
 import {
@@ -17,7 +15,10 @@ import {
 } from '../docker/images/registry.ts';
 import { basicLogins } from './logins.ts';
 import type { Uploads } from './uploads.ts';
-import { callOf } from '../../daemon/sdk/operations.ts';
+import { disconnectSignal } from '../../daemon/api/stream-response.ts';
+import type { Exchange, Mount } from '../../daemon/api/mount.ts';
+import type { EditSession } from '../../daemon/node-api.ts';
+import { callOf } from '../../daemon/commands/call.ts';
 
 interface Call extends Exchange {
   readonly host: HostContext;

@@ -3,23 +3,20 @@ import type commands from './commands.ts';
 import { imageNameError, imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { ClusterError, reasonOf, invalid } from '../../daemon/base/errors.ts';
-import { regularMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { replicaHostsOf } from '../../daemon/sdk/network.ts';
-import type { ImageRow } from '../../daemon/sdk/answers.ts';
-import { withImagePorts } from '../../daemon/sdk/services.ts';
-import {
-  convertImage,
-  imageUsers,
-  pushPrefix,
-  putOf,
-  recordPush,
-  refuseUnrunnable,
-  removalPuts,
-} from '../../daemon/sdk/images.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { Uploads } from './uploads.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
-import { callOf, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { regularMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { replicaHostsOf } from '../../daemon/member/blob-replicas.ts';
+import type { ImageRow } from '../../daemon/answers/image.ts';
+import { withImagePorts } from '../../daemon/operations/images/image-config.ts';
+import { convertImage } from '../../daemon/operations/images/convert-image.ts';
+import { imageUsers, removalPuts } from '../../daemon/operations/images/unused-images.ts';
+import { pushPrefix, putOf, recordPush } from '../../daemon/operations/images/image.ts';
+import { refuseUnrunnable } from '../../daemon/operations/images/image-hosts.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
 
 const tagsKept = 10;
 

@@ -6,12 +6,12 @@ import { PassThrough, type Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { ClusterError, reasonOf, invalid } from '../../daemon/base/errors.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
-import { LatestFile } from '../../daemon/sdk/store.ts';
 import type { PluginKey } from '../api.ts';
 import { storeUnpacked } from '../docker/images/image-export.ts';
 import type { BlobRef } from '../docker/images/manifest.ts';
 import { defineState, readState } from '../../daemon/system/state.ts';
 import { recordOf, textAs } from '../../crdt/shapes.ts';
+import { LatestFile } from '../../daemon/store/latest-file.ts';
 
 export const uploadsKey: PluginKey<Uploads> = 'registry-uploads';
 const uploadsMax = 8;

@@ -1,19 +1,19 @@
 /** Commands for managing secrets. None of them shows a value. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   confirmDryRun,
   editFlags,
   hostFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   rolloutFlags,
   stringFlag,
 } from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, removalText, secretList, vaultText } from './cli/views.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from './operations/answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 const secretName = { name: 'NAME', param: 'name', complete: 'secret', min: 1, max: 200 } as const;
 
@@ -29,7 +29,7 @@ const forcePasswordFlag = booleanFlag(
 export default section('desired state', {
   'secret ls': command({
     summary: 'List secrets, their versions and what uses them',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ ...secretName, name: 'PREFIX', param: 'prefix', isOptional: true }],
     examples: ['trellis secret ls', 'trellis secret ls shop.'],
     answer: typed<readonly SecretRow[]>(),
@@ -39,7 +39,7 @@ export default section('desired state', {
     summary: 'Set the value of a secret and update the services that use it',
     about:
       'The value is read from FILE, from standard input, or from a prompt, and may have up to 64 kB. A single line loses its final line feed unless you use --exact. Creates the secret if it does not exist.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [
       secretName,
       { name: 'FILE', param: 'file', complete: 'file', isOptional: true, only: 'cli' },
@@ -78,7 +78,7 @@ export default section('desired state', {
     summary: 'Set several secrets from a file of NAME=value lines',
     about:
       "FILE has the format of a Compose `.env` file, or is '-' for standard input. All values are rolled out together.",
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ name: 'FILE', param: 'file', complete: 'file', only: 'cli' }],
     flags: [
       stringFlag('prefix', 'TEXT', 'Text to put before each name', { only: 'cli' }),
@@ -92,7 +92,7 @@ export default section('desired state', {
   }),
   'secret renew': command({
     summary: 'Generate new values for secrets that are declared with `generate`',
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ ...secretNames, isOptional: true }],
     flags: [
       {
@@ -107,7 +107,7 @@ export default section('desired state', {
   }),
   'secret rollback': command({
     summary: 'Restore the previous value of a secret',
-    ...changes,
+    ...editsConfiguration,
     positionals: [secretName],
     flags: [forcePasswordFlag, ...rolloutFlags],
     examples: ['trellis secret rollback db-password --wait'],
@@ -117,7 +117,7 @@ export default section('desired state', {
   'secret rm': command({
     summary: 'Remove secrets that were created with `trellis secret put`',
     about: 'The vault keeps the values for a day, during which the removal can be undone.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [secretNames],
     flags: [
       booleanFlag(
@@ -133,7 +133,7 @@ export default section('desired state', {
   }),
   'secret vault': command({
     summary: 'Show which hosts keep the vault and whether it is open',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis secret vault'],
     answer: typed<VaultAnswer>(),
     view: vaultText,
@@ -145,7 +145,7 @@ export default section('desired state', {
   }),
   'secret compare': command({
     summary: 'Check whether stored versions have the given values; other hosts call this',
-    ...reads,
+    ...readOnlyAccess,
     access: 'operator',
     answer: typed<readonly (boolean | null)[]>(),
   }),

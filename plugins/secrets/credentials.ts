@@ -6,7 +6,6 @@ import type { HostId } from '../../crdt/ids.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { previousVersionsOf, rolesOfHost } from '../../daemon/sdk/plan.ts';
 import {
   repositoriesUsing,
   repositorySecretError,
@@ -17,11 +16,13 @@ import { usersBySecret } from './users.ts';
 import { isText } from './vault/entry.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { refuse } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
 import { secretOf } from '../notifications/schema.ts';
 import { isContainer } from '../../crdt/containers/host-services.ts';
 import { automationSecretsOf } from '../tokens/service.ts';
+import { previousVersionsOf } from '../../daemon/plan/rollout/rollout-records.ts';
+import { rolesOfHost } from '../../daemon/plan/files/host-secrets.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 /** Lists the images that hosts pull themselves because the cluster does not store them, also for a rollback. */
 const pulledImages = memoized(

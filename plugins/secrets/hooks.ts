@@ -1,6 +1,5 @@
 /** Stores secrets during `apply`, and reports hosts that cannot get theirs. */
 import { firstOf, listed } from '../../crdt/listed.ts';
-import { startGuardAdvice, resultOf, type CheckResult } from '../../daemon/sdk/health.ts';
 import { objectRefs } from '../../daemon/base/problem.ts';
 import { defineHooks, type ApplyValues } from '../../daemon/operations/operation-hooks.ts';
 import { guardPasswords } from './operations/repository-passwords.ts';
@@ -20,7 +19,6 @@ import { withheldReason } from '../reboots/service.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import { objectIds } from '../../daemon/sdk/edits.ts';
 import {
   decodeValue,
   prepareValues,
@@ -30,9 +28,12 @@ import {
 import { warningMark } from '../../daemon/answers/wire.ts';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { secretsFor, versionsInUse } from './vault/needs.ts';
-import type { CopySurvey, SoleCopy } from '../../daemon/sdk/storage.ts';
+import { startGuardAdvice } from '../../daemon/member/problems/log-location.ts';
+import { resultOf, type CheckResult } from '../../daemon/health/check-result.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { CopySurvey, SoleCopy } from '../../daemon/operations/data/copy-survey.ts';
 
 /** Stores the secrets that come with an applied file, and generates the values that it declares with `generate`. */
 async function prepareApply(

@@ -4,9 +4,9 @@ import { shortVersion, type Secret } from '../../crdt/files/secrets.ts';
 import { fieldTitles } from '../../crdt/kinds/object.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { changedFields } from '../../daemon/sdk/plan.ts';
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { usersBySecret } from './users.ts';
+import { changedFields } from '../../daemon/plan/explain/version-diff.ts';
 
 const rowsMax = 20;
 

@@ -3,12 +3,14 @@ import type { HostView } from '../../crdt/model.ts';
 import type { PluginKey } from '../api.ts';
 import type { Entry } from './vault/entry.ts';
 import type { Readers } from './vault/readers.ts';
-import { envMembers, regularMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { reportedVoters, type LeaseApi } from '../../daemon/sdk/leases.ts';
-import { isHome } from '../../daemon/sdk/operations.ts';
 import { levelOf } from '../../crdt/levels.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { witnessLevel } from '../../crdt/witness-hosts.ts';
+import { envMembers, regularMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { reportedVoters } from '../../daemon/exclusive/reported-leases.ts';
+import type { LeaseApi } from '../../daemon/exclusive/api.ts';
+import { isHome } from '../../daemon/member/self.ts';
 
 export interface VaultValue extends Entry {
   readonly isVolatile: boolean;

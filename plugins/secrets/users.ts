@@ -1,7 +1,7 @@
 /** Finds the services and files that use each secret. */
 import { memoized } from '../../crdt/memoized.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { givenToHosts } from '../../daemon/sdk/plan.ts';
+import { givenToHosts } from '../../daemon/plan/files/render-files.ts';
 
 /** Returns the sorted names of the services, followed by the files on hosts as 'file NAME', by secret. */
 export const usersBySecret = memoized(

@@ -1,6 +1,4 @@
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { reads } from '../../daemon/commands/flags.ts';
-import { listView } from '../../daemon/commands/layout.ts';
+import { readOnlyAccess, listView, command, section, typed } from '../../daemon/sdk/commands.ts';
 
 export interface NetworkServerRow {
   readonly kind: 'dns' | 'time' | 'mail';
@@ -20,7 +18,7 @@ export default section('sites', {
   'server ls': command({
     summary: 'List the DNS, time and mail servers',
     about: 'Configure them with `trellis env set`, for example `trellis env set dns.role infra`.',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis server ls'],
     answer: typed<readonly NetworkServerRow[]>(),
     view: listView<NetworkServerRow>(

@@ -1,9 +1,8 @@
-import { handle } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/operation.ts';
-import { definePlugin } from '../../daemon/process/plugin.ts';
 import commands from './commands.ts';
 import { RunningServers } from './host/plugin.ts';
 import { serverRows } from './status.ts';
+import { nodeOf, handle } from '../../daemon/sdk/operations.ts';
+import { definePlugin } from '../../daemon/sdk/daemon.ts';
 
 export default definePlugin({
   operations: () => [

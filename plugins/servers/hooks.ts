@@ -1,10 +1,9 @@
 /** Adds the servers' settings, and reports those that cannot work as intended. */
-import type { Symptom } from '../../daemon/base/problem.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { NetworkServerRow } from './commands.ts';
 import { serverSettings } from './settings.ts';
 import { serverRows } from './status.ts';
+import { defineHooks, type Symptom } from '../../daemon/sdk/hooks.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export default defineHooks({
   settings: serverSettings,

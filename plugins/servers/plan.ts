@@ -1,10 +1,10 @@
 /** Decides which servers a host runs and uses, and restricts their ports to the environment's hosts. */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
-import { definePlanHooks, type RenderContext } from '../../daemon/plan/plan-hooks.ts';
 import { serverPorts, type ServerSettings } from './schema.ts';
 import { type DesiredServer, type DesiredServers, serversTopic } from './schema/status.ts';
 import { serverAddresses } from './service.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { definePlanHooks, type RenderContext } from '../../daemon/sdk/plan.ts';
 
 export default definePlanHooks({
   ports: (_, { servers = [] }) =>

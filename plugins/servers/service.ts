@@ -1,9 +1,9 @@
 /** Tells other plugins which servers the hosts use. All functions in this module are pure. */
 import type { HostView } from '../../crdt/model.ts';
 import type { Role } from '../../crdt/objects.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { ServerSettings } from './schema.ts';
 import { isAddress } from '../../crdt/facts/fact-fields.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 /** Returns the addresses that clients use: the `local` setting, or else the role's address, or else those of its hosts. */
 export function serverAddresses(

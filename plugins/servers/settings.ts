@@ -1,11 +1,5 @@
 /** The keys of `trellis env set` for DNS, time and mail. */
 import { readHostAddress } from '../../crdt/addresses/host-address.ts';
-import { ClusterError, invalid } from '../../daemon/base/errors.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { assertRole, editSettings, settingItems } from '../../daemon/sdk/edits.ts';
-import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import type { EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import { until } from '../../daemon/sdk/operations.ts';
 import {
   formatUpstream,
   parseUpstream,
@@ -15,6 +9,15 @@ import {
   type ServerKind,
 } from './schema.ts';
 import { serverRows } from './status.ts';
+import { ClusterError, invalid } from '../../daemon/sdk/basics.ts';
+import {
+  nodeOf,
+  assertRole,
+  pollUntil,
+  type OperationContext,
+} from '../../daemon/sdk/operations.ts';
+import { editSettings, settingItems, type EnvSetting } from '../../daemon/sdk/hooks.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 const keys = ['role', 'upstream', 'local'] as const;
 type Key = (typeof keys)[number];
@@ -91,7 +94,7 @@ async function waitForServer(
 ): Promise<void> {
   const hosts = () => serverRows(nodeOf(context)).find((row) => row.kind === kind)?.hosts ?? [];
   const todo = 'the change was saved; run `trellis server ls` to check its progress';
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () =>
       hosts().some(({ state }) => state === 'installing' || state === 'starting') ? null : true,

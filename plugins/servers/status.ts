@@ -1,9 +1,9 @@
 /** Reads the state of each server from the hosts' published status. */
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { NetworkServerRow } from './commands.ts';
 import { formatUpstream } from './schema.ts';
 import { serversTopic } from './schema/status.ts';
 import { serverAddresses } from './service.ts';
+import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export function serverRows(node: NodeApi): readonly NetworkServerRow[] {
   const { servers = [] } = node.envView();

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { runTool, mustRunTool } from '../../daemon/system/tools.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
 import { firstOf } from '../../crdt/listed.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 export interface BlockDevice {
   /** The kernel's name, such as 'sda', which can change with every boot. */

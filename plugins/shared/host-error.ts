@@ -1,6 +1,6 @@
 import { PluginError, type ItemFailure } from '../api.ts';
 import { conflict } from './network-rules.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
+import { reasonOf } from '../../daemon/base/errors.ts';
 
 /** Creates an error for a host problem, with the reason and next step that users see. */
 export function hostError(reason: string, todo: string): PluginError {

@@ -1,8 +1,7 @@
 /** Commands for managing sites, load balancers and certificates. */
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   confirmDryRun,
   dryRunFlag,
   durationFlag,
@@ -12,13 +11,12 @@ import {
   hostFlag,
   integerFlag,
   labelFlags,
-  reads,
+  readOnlyAccess,
   stringFlag,
   timeoutFlag,
   waitFlag,
   stringsFlag,
 } from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import * as views from './cli/views.ts';
 import type {
   BalancerConfig,
@@ -32,6 +30,9 @@ import type {
 } from './operations/site-answers.ts';
 import type { BalancerTrial } from './schema/balancer-fact.ts';
 import { userNameRule, userPattern } from './schema/basic-auth.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { editView } from '../../daemon/commands/views/edits.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 const word = { min: 1, max: 500 } as const;
 const site = { name: 'SITE', param: 'site', complete: 'site', ...word } as const;
@@ -144,7 +145,7 @@ export default section('sites', {
     about:
       'Shows the plan and the DNS records to create, asks for confirmation, and waits until the site responds. For an existing site, only the settings given as ' +
       'flags are changed. You can set the same fields in a file: see `trellis help file sites`.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ ...site, isOptional: true }],
     flags: [...addFlags, ...labelFlags],
     examples: [
@@ -161,7 +162,7 @@ export default section('sites', {
     summary: "Hash a password for a site's basic authentication",
     about:
       'Prompts for the password or reads it from standard input, and prints USER:HASH for use with `site add --basic-auth` or the `basicAuth` field of a file.',
-    ...reads,
+    ...readOnlyAccess,
     access: 'operator',
     positionals: [
       { name: 'USER', param: 'user', pattern: [userPattern, `must be ${userNameRule}`] },
@@ -173,7 +174,7 @@ export default section('sites', {
   }),
   'site ls': command({
     summary: 'List sites with their load balancers and certificates',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis site ls'],
     answer: typed<readonly SiteRow[]>(),
     view: views.siteTable,
@@ -181,7 +182,7 @@ export default section('sites', {
   'site show': command({
     summary: "Show a site's load balancers, traffic, certificates and DNS records",
     about: 'Request counts from other hosts are included only if you are logged in.',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [site],
     examples: ['trellis site show shop.example.com'],
     answer: typed<SiteDetails>(),
@@ -191,17 +192,17 @@ export default section('sites', {
     summary: 'Remove a site but keep its service running',
     about:
       "The site's certificate is kept until it expires. Run `trellis history undo` to restore the site, or `trellis service rm` to remove its service.",
-    ...changes,
+    ...editsConfiguration,
     positionals: [site],
     flags: [...editFlags, ...labelFlags],
     examples: ['trellis site rm shop.example.com'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
   'lb show': command({
     summary: 'Show load balancers with their sites and any problems',
-    ...reads,
+    ...readOnlyAccess,
     flags: [{ ...onHost, summary: 'Show only the load balancer on the given host' }],
     examples: ['trellis lb show'],
     answer: typed<readonly BalancerRow[]>(),
@@ -209,7 +210,7 @@ export default section('sites', {
   }),
   'lb config': command({
     summary: 'Print the HAProxy configuration of a host',
-    ...reads,
+    ...readOnlyAccess,
     // Not available to read-only operators, because custom haproxy lines in a site's configuration may contain
     // passwords.
     access: 'local',
@@ -222,7 +223,7 @@ export default section('sites', {
   'cert store': command({
     summary:
       "Store a certificate's key on this host, for `cert put` on a host of another environment",
-    ...changes,
+    ...editsConfiguration,
     withoutEnv: true,
     positionals: [{ name: 'NAME', param: 'name', isName: true }],
     answer: typed<null>(),
@@ -230,7 +231,7 @@ export default section('sites', {
   'lb look': command({
     summary:
       "Show whether haproxy is installed on this host, what uses the given ports, and a site's request counts",
-    ...reads,
+    ...readOnlyAccess,
     withoutEnv: true,
     answer: typed<BalancerLook>(),
   }),
@@ -249,7 +250,7 @@ export default section('sites', {
     about:
       'Trellis watches FILE (default: /etc/haproxy/haproxy.cfg) but never modifies it. It runs a copy with the additional lines shown in the plan, which replaces the ' +
       'HAProxy process that used the file. If HAProxy rejects a later edit, the last valid configuration stays active and an alert is raised.',
-    ...changes,
+    ...editsConfiguration,
     privilege: 'depends',
     positionals: [{ name: 'FILE', param: 'file', isOptional: true, complete: 'file' }],
     flags: [
@@ -263,12 +264,12 @@ export default section('sites', {
     examples: ['trellis lb adopt', 'trellis lb adopt --host h2 --off'],
     audited: ['file'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
   'cert ls': command({
     summary: 'List certificates with their expiry dates, hosts and problems',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis cert ls'],
     answer: typed<readonly CertificateRow[]>(),
     view: views.certificateTable,
@@ -277,7 +278,7 @@ export default section('sites', {
     summary: 'Upload or replace a certificate and its private key',
     about:
       'The files must contain the certificate, its CA chain and the private key in PEM format, in any order. A site selects it with `tls: NAME`. Uploaded certificates are not renewed automatically, but an alert is raised before they expire.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [
       { name: 'NAME', param: 'name', complete: 'cert', isName: true },
       { name: 'FILE', param: 'chain', isMany: true, complete: 'file' },
@@ -292,7 +293,7 @@ export default section('sites', {
     summary: 'Renew the certificate for a domain now',
     about:
       "Certificates are renewed automatically, so use this only to retry after fixing a problem. Let's Encrypt issues at most five certificates per week for the same name.",
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ ...certificate, name: 'DOMAIN' }],
     flags: [timeoutFlag],
     examples: ['trellis cert renew shop.example.com'],
@@ -301,12 +302,12 @@ export default section('sites', {
   }),
   'cert rm': command({
     summary: 'Remove an uploaded certificate that no site uses',
-    ...changes,
+    ...editsConfiguration,
     positionals: [certificate],
     flags: editFlags,
     examples: ['trellis cert rm office'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
 });

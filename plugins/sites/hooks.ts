@@ -11,13 +11,15 @@ import { balancerRole } from './schema/resolve.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { siteSettingKeys, siteSettings, type SiteSettingKey } from './schema/site-settings.ts';
 import { invalid, refuse } from '../../daemon/base/errors.ts';
-import { editAndPlan, isPlanStale } from '../../daemon/sdk/edits.ts';
 import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { siteStatuses } from './operations/site-rows.ts';
-import { activeRollouts, instancesOf } from '../../daemon/sdk/services.ts';
 import { parseAuthUrl } from '../../crdt/addresses/auth-url.ts';
 import { settingPointer } from '../../crdt/plugin-schema.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { isPlanStale } from '../../daemon/health/plans/waiting-steps.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { activeRollouts } from '../../daemon/health/services/rollout-progress.ts';
+import { instancesOf } from '../../daemon/health/state/host-rows.ts';
 
 /** Delay before alerting, because a newly started instance needs time to pass its first health check. */
 const holdMs = 30_000;
@@ -36,16 +38,6 @@ export default defineHooks({
   beforeEdit: refuseUnintendedApiSite,
   validate: validateSites,
   waitUntilReady: (context, { sites = [] }, timeoutMs) => waitForSites(context, sites, timeoutMs),
-  waitUntilReachable: (context, services, timeoutMs) => {
-    const own = [...nodeOf(context).envView().sites.values()].filter(({ service }) =>
-      services.includes(service),
-    );
-    return waitForSites(context, own, timeoutMs, { isServiceOnly: true });
-  },
-  urls: (context) =>
-    siteStatuses(nodeOf(context), context.clock.wallMs()).flatMap(({ row: { service, url } }) =>
-      url === null ? [] : { service, url },
-    ),
   waitAfterUndo: async (context, before, timeoutMs) => {
     if (before.sites.size > 0 || nodeOf(context).envView().sites.size > 0)
       await waitForBalancers(context, timeoutMs);

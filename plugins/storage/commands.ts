@@ -1,16 +1,14 @@
 /** Commands for managing storage. */
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   confirmDryRun,
   dryRunFlag,
   editFlags,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   verboseFlag,
 } from '../../daemon/commands/flags.ts';
-import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { PathContents } from '../storage-api.ts';
 import {
   hereParam,
@@ -41,6 +39,9 @@ import type {
   VerifyAnswer,
 } from './operations/storage-answers.ts';
 import { quarantineCommands } from './quarantine/commands.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { editView } from '../../daemon/commands/views/edits.ts';
+import type { EditAnswer } from '../../daemon/answers/edit.ts';
 
 /** The timeout is long because services may have a long stop grace period, and storage may have millions of files. */
 const changesData = { ...mutation('operator'), timeLimitMs: 3_600_000 } as const;
@@ -50,7 +51,7 @@ const quarantineFlags = [quarantineHostFlag, dryRunFlag, hereParam] as const;
 const storageCommands = section('leases', {
   'storage ls': command({
     summary: 'List storage with its primary, replicas, lag and quarantined data',
-    ...reads,
+    ...readOnlyAccess,
     flags: [verboseFlag('Also show the epoch of each copy')],
     examples: ['trellis storage ls', 'trellis storage ls --json'],
     answer: typed<readonly StorageRow[]>(),
@@ -58,7 +59,7 @@ const storageCommands = section('leases', {
   }),
   'storage snapshots': command({
     summary: 'List the snapshots of a storage',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [storageArg],
     flags: [booleanFlag('all', 'Include snapshots that are kept only for replication'), hereParam],
     examples: ['trellis storage snapshots shop'],
@@ -232,7 +233,7 @@ const storageCommands = section('leases', {
     ],
     examples: ['trellis storage init pgdata --on h2'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
   'storage rm': command({
@@ -244,7 +245,7 @@ const storageCommands = section('leases', {
     flags: editFlags,
     examples: ['trellis storage rm shop-monday'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
   'storage restore': command({

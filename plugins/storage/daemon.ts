@@ -1,19 +1,20 @@
 /** Runs storage replication on each host, and snapshots storage before its containers are updated. */
-import { servicesAffecting, updateLabel } from '../../daemon/sdk/storage.ts';
-import { imageOf, revisionOf, rolloutOf } from '../../daemon/sdk/plan.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { Service } from '../../crdt/objects.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { systemCrypto } from '../../daemon/sdk/codes.ts';
-import { lastApplied, openDeployment } from '../../daemon/sdk/services.ts';
 import type { PlannedImages } from './host/btrfs/images.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { withReconcile } from '../../daemon/sdk/member.ts';
 import { dockerKey } from '../docker/plugin.ts';
 import { storagePlugin } from './host/plugin.ts';
 import { storageKey } from './host/running-storage.ts';
 import { storagePorts } from './operations/connect.ts';
 import { storageOperations } from './operations/storage.ts';
+import { servicesAffecting, updateLabel } from '../../daemon/plan/rollout/migrations.ts';
+import { imageOf, rolloutOf } from '../../daemon/plan/rollout/rollout-records.ts';
+import { revisionOf } from '../../daemon/plan/rollout/revisions.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { lastApplied, openDeployment } from '../../daemon/operations/deployments/deployments.ts';
+import { withReconcile } from '../../daemon/process/reconcile/reconciler.ts';
 
 const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
 const withoutRestarts = memoized(({ runAsked: _run, ...service }: Service): Service => ({

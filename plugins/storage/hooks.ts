@@ -6,19 +6,19 @@ import {
   differenceProblems,
   unverifiedProblems,
 } from './operations/problems.ts';
-import { lostWriteProblems, unconfirmedWrites } from './operations/lost-writes.ts';
+import { lostWriteProblems } from './operations/lost-writes.ts';
 import { quarantineProblems } from './operations/quarantined-data.ts';
 import {
   replicaProblems,
   storageProgress,
   storageReplicas,
 } from './operations/replica-problems.ts';
-import { storageRows } from './operations/storage-rows.ts';
 import { mountNotes, soleStorageCopies, soleImageVolumes } from './operations/sole-copies.ts';
 import { objectRefs, type Symptom } from '../../daemon/base/problem.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import { tiesToHost } from '../../daemon/sdk/storage.ts';
 import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { tiesToHost } from '../../daemon/plan/data/volume-data.ts';
 
 export default defineHooks({
   checks: [
@@ -41,25 +41,8 @@ export default defineHooks({
     ...(await soleStorageCopies(host, survey)),
     ...(await soleImageVolumes(host, survey)),
   ],
-  unconfirmedWrites,
   previewLeave: mountNotes,
   backgroundWork: storageProgress,
-  storageOnMap: (world) =>
-    storageRows(world)
-      // Skip data left over from deleted storage. It belongs to no role, so the map has no place for it.
-      .filter(({ id }) => id !== '')
-      .map(({ name, role, driver, shared, active, hosts }) => {
-        const activeOn = active ?? hosts.find(({ state }) => state === 'active')?.host ?? null;
-        const others = hosts
-          .filter(({ host }) => host !== activeOn)
-          .map(({ host, state, hasFiles, isInSync, isAlive }) => ({
-            host,
-            hasFiles: state === 'replica' || hasFiles === true,
-            isInSync: isInSync && isAlive,
-          }));
-        const kind = shared ? 'shared' : driver === 'local' ? 'local' : 'copied';
-        return { name, role, kind, activeOn, others };
-      }),
 });
 
 /** Reports services that cannot move with their storage, because they have written to a volume outside it. */

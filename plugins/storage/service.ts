@@ -2,14 +2,6 @@
 import { dirname } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import {
-  rememberedNumbers,
-  reportsOn,
-  storageFactOf,
-  storageFilesOf,
-  storageLease,
-} from '../../daemon/sdk/storage.ts';
 import type { PluginKey } from '../api.ts';
 import type { Timers } from '../timers.ts';
 import { Subvolumes } from './host/btrfs/subvolumes.ts';
@@ -18,10 +10,7 @@ import { storageKey, type RunningStorage } from './host/running-storage.ts';
 import { intervalMsOf } from './host/storage-status.ts';
 import { lagMsMax } from './host/version-tracker.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import type { HostTools } from '../../daemon/sdk/operations.ts';
 import { reasonOf, refuse } from '../../daemon/base/errors.ts';
-import { missingRoleReason } from '../../daemon/sdk/plan.ts';
-import { instanceRows } from '../../daemon/sdk/services.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
@@ -29,6 +18,17 @@ import type { SpecOf } from '../../crdt/kinds/kinds.ts';
 import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import type { StorageSpec } from '../../crdt/kinds/storage.ts';
 import { awaitingRestore } from '../../crdt/restored-storage.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import {
+  rememberedNumbers,
+  storageFactOf,
+  storageFilesOf,
+  storageLease,
+} from '../../daemon/exclusive/storage-facts.ts';
+import { reportsOn } from '../../daemon/health/state/replicas.ts';
+import type { HostTools } from '../../daemon/operations/tools.ts';
+import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
+import { instanceRows } from '../../daemon/health/state/host-rows.ts';
 
 export type { StorageView } from './host/backup-view.ts';
 export type { KeptData } from './host/replicator.ts';

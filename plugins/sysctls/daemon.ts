@@ -3,12 +3,11 @@ import { z } from 'zod';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { definePlugin } from '../../daemon/process/plugin.ts';
 import type { ItemFailure, Plugin, ReconcileOutcome } from '../api.ts';
-import { writeIfChanged } from '../../daemon/system/atomic-file.ts';
-import { reasonOf } from '../../daemon/base/error-reason.ts';
-import { defineState, StateFile } from '../../daemon/system/state.ts';
 import { conflict } from '../shared/network-rules.ts';
+import { definePlugin } from '../../daemon/sdk/daemon.ts';
+import { writeIfChanged, defineState, StateFile } from '../../daemon/sdk/system.ts';
+import { reasonOf } from '../../daemon/sdk/basics.ts';
 
 type Sysctl = Readonly<Record<'name' | 'value' | 'role', string>>;
 

@@ -1,5 +1,5 @@
 /** Gives each host the kernel parameters of its roles, and describes their changes in a plan. */
-import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
+import { definePlanHooks } from '../../daemon/sdk/plan.ts';
 
 export default definePlanHooks({
   render: ({ self, committed: { inputs } }) => {

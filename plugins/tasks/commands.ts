@@ -1,5 +1,4 @@
 /** Commands for running tasks on hosts. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   durationFlag,
@@ -7,7 +6,7 @@ import {
   followFlag,
   localFileFlag,
   maxFlag,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
 } from '../../daemon/commands/flags.ts';
@@ -20,6 +19,7 @@ import type {
   TaskRunAnswer,
 } from './answers.ts';
 import { taskTable } from './cli/views.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
 
 const pattern = [/^[0-9a-f]{8}$/, 'must be a task ID of 8 hex digits'] as const;
 const withoutNul = [/^[^\0]*$/, 'must be UTF-8 text'] as const;
@@ -62,7 +62,7 @@ const overrideFlag = booleanFlag(
   'Run although the environment requires approval; this raises an alarm',
 );
 
-const inspects = { ...reads, access: 'admin' } as const;
+const inspects = { ...readOnlyAccess, access: 'admin' } as const;
 const stops = { ...inspects, isMutation: true } as const;
 const starts = { ...stops, privilege: 'depends' } as const;
 const local = { otherEnv: 'refuse' } as const;

@@ -6,7 +6,6 @@ import { writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError } from '../../daemon/base/errors.ts';
-import { isoOf } from '../../daemon/sdk/cluster.ts';
 import { writeFileAtomic } from '../../daemon/system/atomic-file.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
 import { formatCommand } from './format.ts';
@@ -14,6 +13,7 @@ import { defineState, readState } from '../../daemon/system/state.ts';
 import { runTool } from '../../daemon/system/tools.ts';
 import { unlessGone } from '../../daemon/base/system-calls.ts';
 import { shellQuote } from '../../crdt/text.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
 
 const outputBytesMax = 1 << 20;
 const chunkBytes = 32 << 10;
@@ -52,7 +52,7 @@ export class TaskProcess {
     this.dir = dir;
     this.startedMs = startedMs;
     this.#timeoutMs = saved.timeoutMs;
-    this.#identity = { id, host, command: formatCommand(saved), by, startedAt: isoOf(startedMs) };
+    this.#identity = { id, host, command: formatCommand(saved), by, startedAt: isoTime(startedMs) };
   }
 
   static open(dir: string): TaskProcess | null {
@@ -112,7 +112,7 @@ export class TaskProcess {
       ...known,
       state,
       exitCode: state === 'exited' ? Number(code) : null,
-      endedAt: isoOf(endedMs),
+      endedAt: isoTime(endedMs),
     };
   }
 

@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
-import type { Log } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey, StatePlace } from '../api.ts';
 import type { Logs } from '../logs/service.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
@@ -14,6 +13,7 @@ import { defineState, readState } from '../../daemon/system/state.ts';
 import type { Timers } from '../timers.ts';
 import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
 import { sendSignal } from '../../daemon/base/system-calls.ts';
+import type { Log } from '../../daemon/base/ports.ts';
 
 export const runnerKey = tasksKey as PluginKey<TaskRunner>;
 /** The log source with a `HostTask` in JSON for each start and end. */

@@ -3,11 +3,12 @@ import {
   durationFlag,
   mutation,
   projectsFlag,
-  reads,
+  readOnlyAccess,
   stringFlag,
 } from '../../daemon/commands/flags.ts';
 import { listView, when } from '../../daemon/commands/layout.ts';
-import { command, formatPermissions, section, typed } from '../../daemon/sdk/commands.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import { formatPermissions } from '../../daemon/commands/views/operators.ts';
 
 export interface TokenRow {
   readonly name: string;
@@ -66,7 +67,7 @@ export default section('cluster', {
   }),
   'token ls': command({
     summary: 'List access tokens, with their permissions and last use',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis token ls'],
     answer: typed<readonly TokenRow[]>(),
     view: listView<TokenRow>('no tokens; create one with `trellis token create NAME`', (row) => ({

@@ -7,13 +7,16 @@ import { hex } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { isoOf, regularMembers } from '../../daemon/sdk/cluster.ts';
-import { handle, notFound, permissionList } from '../../daemon/sdk/operations.ts';
-import { hostFactOf } from '../../daemon/sdk/services.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { defineState, StateFile } from '../../daemon/system/state.ts';
 import { createToken, hasToken, localMember, members, revokeToken } from './records.ts';
-import { addressPort } from '../../daemon/sdk/network.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
+import { regularMembers } from '../../daemon/exclusive/members.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { notFound } from '../../daemon/base/only-match.ts';
+import { permissionList } from '../../daemon/operations/operators/permission-list.ts';
+import { hostFactOf } from '../../daemon/health/state/host-rows.ts';
+import { addressPort } from '../../daemon/net/format-address.ts';
 
 /** The wall-clock time of each token's last use, by the start of its public key. */
 const usesShape = z.object({ used: z.record(z.string(), z.int().min(0).max(8e15)) });
@@ -46,7 +49,7 @@ export default definePlugin({
         name,
         token,
         host: addresses.slice(0, 3).join(','),
-        expiresAt: expiresAt ? isoOf(expiresAt) : null,
+        expiresAt: expiresAt ? isoTime(expiresAt) : null,
       };
     }),
     handle(commands['token ls'], tokenRows),
@@ -93,9 +96,9 @@ function tokenRows(context: OperationContext): readonly TokenRow[] {
       return {
         name,
         rights: roster.rightsOf(key),
-        expiresAt: expiresAt === undefined ? null : isoOf(expiresAt),
+        expiresAt: expiresAt === undefined ? null : isoTime(expiresAt),
         isExpired: (expiresAt ?? Infinity) <= context.clock.wallMs(),
-        lastUsedAt: usedMs === 0 ? null : isoOf(usedMs),
+        lastUsedAt: usedMs === 0 ? null : isoTime(usedMs),
       };
     });
 }

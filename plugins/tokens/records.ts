@@ -2,18 +2,17 @@
 import { seal, type OperatorRecord } from '../../crdt/records.ts';
 import { ClusterError, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { systemCrypto } from '../../daemon/sdk/codes.ts';
-import {
-  editDocument,
-  firstRole,
-  firstRoleName,
-  objectIds,
-  reportBypass,
-} from '../../daemon/sdk/edits.ts';
-import type { LocalMember } from '../../daemon/sdk/member.ts';
-import { assertLevelEverywhere, callOf, isHome } from '../../daemon/sdk/operations.ts';
-import { newToken, parseToken } from '../../daemon/sdk/trust.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { editDocument } from '../../daemon/operations/edit-document.ts';
+import { firstRole, firstRoleName } from '../../daemon/operations/hosts/first-role.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
+import { reportBypass } from '../../daemon/operations/planning/approval.ts';
+import type { LocalMember } from '../../daemon/member/local-member.ts';
+import { assertLevelEverywhere } from '../../daemon/operations/operators/permission-list.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { isHome } from '../../daemon/member/self.ts';
+import { newToken, parseToken } from '../../daemon/trust/token-text.ts';
 
 type Member = Pick<LocalMember, 'node' | 'roster' | 'sessions' | 'keep'>;
 

@@ -7,21 +7,18 @@ import { isOnline, type EnvView, type HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { asClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { jobLeaseOf } from '../../daemon/sdk/leases.ts';
-import {
-  callOf,
-  type TypedCall,
-  type TypedClient,
-  makeClient,
-  permissionList,
-} from '../../daemon/sdk/operations.ts';
-import { hostFactOf } from '../../daemon/sdk/services.ts';
-import type { RosterAccess } from '../../daemon/sdk/trust.ts';
 import { secretSource } from '../api.ts';
 import { sendersOf } from '../notifications/service.ts';
 import { createToken, hasToken, localMember, members, revokeToken } from './records.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { jobLeaseOf } from '../../daemon/exclusive/periodic-tasks.ts';
+import { callOf, type TypedCall } from '../../daemon/commands/call.ts';
+import type { TypedClient } from '../../daemon/commands/client.ts';
+import { makeClient } from '../../daemon/cli/client.ts';
+import { permissionList } from '../../daemon/operations/operators/permission-list.ts';
+import { hostFactOf } from '../../daemon/health/state/host-rows.ts';
+import type { RosterAccess } from '../../daemon/trust/roster-access.ts';
 
 export { createToken, revokeToken };
 

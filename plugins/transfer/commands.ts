@@ -1,6 +1,5 @@
 /** Commands that connect the user's machine to a container. */
-import { hostFlag, stringFlag } from '../../daemon/commands/flags.ts';
-import { overrideFlag, section } from '../../daemon/sdk/commands.ts';
+import { hostFlag, stringFlag, overrideFlag, section } from '../../daemon/sdk/commands.ts';
 
 const onHost = hostFlag('Use the instance on this host');
 

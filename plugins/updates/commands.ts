@@ -2,15 +2,14 @@
 import {
   booleanFlag,
   dryRunFlag,
-  changes,
+  editsConfiguration,
   mutation,
   projectArg,
-  reads,
+  readOnlyAccess,
   stringFlag,
   waitTimeLimitMs,
 } from '../../daemon/commands/flags.ts';
 import { recordTable } from '../../daemon/commands/layout.ts';
-import { command, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   describeNews,
   describeSchedule,
@@ -18,6 +17,8 @@ import {
   type OutdatedRow,
   type UpdateAnswer,
 } from './answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import type { ViewContext } from '../../daemon/commands/terminal.ts';
 
 const noSnapshotFlag = booleanFlag(
   'no-snapshot',
@@ -29,7 +30,7 @@ export default section('services', {
     summary: 'List images whose tag has moved, or that have newer versions',
     about:
       'It asks the registries and changes nothing. The exit code is 1 if an image could not be checked.',
-    ...reads,
+    ...readOnlyAccess,
     timeLimitMs: waitTimeLimitMs,
     positionals: [{ ...projectArg, isOptional: true }],
     flags: [booleanFlag('if-enabled', 'Only list the images if the setting updates.check is off')],
@@ -41,7 +42,7 @@ export default section('services', {
   'image update': command({
     summary: "Deploy the new images of a project's tags, after a snapshot",
     about: 'It never changes a tag. If a service fails, the previous images run again.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [projectArg],
     flags: [
       noSnapshotFlag,

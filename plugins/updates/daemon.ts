@@ -4,15 +4,6 @@ import { isOnline } from '../../crdt/model.ts';
 import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { editDocument, parseWindowSetting } from '../../daemon/sdk/edits.ts';
-import {
-  callOf,
-  handle,
-  makeClient,
-  runOn,
-  type ParamsOf,
-  type TypedClient,
-} from '../../daemon/sdk/operations.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { StateFile } from '../../daemon/system/state.ts';
@@ -22,6 +13,13 @@ import { RegistryMemory } from './registry-client.ts';
 import { automaticUpdates, checkDaily, checkState } from './schedule.ts';
 import { autoPointer } from './schema.ts';
 import { takeSnapshot, updateImages } from './update.ts';
+import { editDocument } from '../../daemon/operations/edit-document.ts';
+import { parseWindowSetting } from '../../daemon/operations/environments/edit-settings.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { makeClient } from '../../daemon/cli/client.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
+import type { TypedClient } from '../../daemon/commands/client.ts';
 
 export default definePlugin({
   operations: () => {

@@ -2,9 +2,9 @@
 import { invalid } from '../../daemon/base/errors.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import { afterOutcome, deploymentPuts } from './outcome.ts';
 import { checkPointer } from './schema.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 
 const dailyCheck: EnvSetting = {
   show: (view) => (view.skipsUpdateCheck ? 'off' : undefined),

@@ -4,11 +4,10 @@ import { pointerOf, type Edit, type LeafPut } from '../../crdt/document/leaves.t
 import { namesIn } from '../../crdt/file/project-origin.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { viewAfter } from '../../daemon/sdk/edits.ts';
-import { logCommand, restoreAdvice } from '../../daemon/sdk/services.ts';
 import { announce } from '../notifications/service.ts';
-import { envDoc } from '../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../daemon/node-api.ts';
+import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
+import { logCommand, restoreAdvice } from '../../daemon/answers/deployment.ts';
 
 const rejectedMax = 50;
 

@@ -8,14 +8,15 @@ import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { runtimeOf } from '../../daemon/sdk/images.ts';
-import { nearestHost, reportStep } from '../../daemon/sdk/operations.ts';
-import { servicesOfProject } from '../../daemon/sdk/services.ts';
 import { Limiter } from '../docker/queues.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import type { OutdatedRow } from './answers.ts';
 import { RegistryClient, RegistryMemory } from './registry-client.ts';
 import { hasVersionTag, newerTags, tagOf } from './versions.ts';
+import { runtimeOf } from '../../daemon/operations/images/image.ts';
+import { nearestHost } from '../../daemon/operations/find-host.ts';
+import { reportStep } from '../../daemon/operations/progress.ts';
+import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
 
 /** How many registries are asked at once for one project, and for how long a call begins new checks. */
 const [registriesMax, callMsMax] = [4, 600_000];

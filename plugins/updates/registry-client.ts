@@ -4,12 +4,12 @@ import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import { dockerHub, registryOf, registrySecretNames } from '../../crdt/containers/registries.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { RegistryAccess } from '../container-runtime.ts';
 import { KeyedQueue } from '../docker/queues.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { runTool } from '../../daemon/system/tools.ts';
 import { isVersion, tagOf } from './versions.ts';
+import { isoTime } from '../../daemon/base/format-time.ts';
 
 const manifestTypes = [
   'oci.image.index.v1',
@@ -177,7 +177,7 @@ export class RegistryClient {
         86_400_000,
         Number(reply.header('retry-after')) * 1_000 || limitedMsDefault,
       );
-      throw block(ms, `${this.#registry} limits requests until ${isoOf(clock.wallMs() + ms)}`);
+      throw block(ms, `${this.#registry} limits requests until ${isoTime(clock.wallMs() + ms)}`);
     }
     if (status === 401 || status === 403)
       throw new Error(

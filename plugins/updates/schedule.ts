@@ -3,10 +3,6 @@ import { z } from 'zod';
 import { firstOf } from '../../crdt/listed.ts';
 import { asClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { TypedClient } from '../../daemon/sdk/operations.ts';
-import { heldDeployment, openDeployment } from '../../daemon/sdk/services.ts';
-import { isOpen, zoneOffset } from '../../daemon/sdk/schedule.ts';
 import { announce } from '../notifications/service.ts';
 import { defineState, StateFile } from '../../daemon/system/state.ts';
 import {
@@ -18,6 +14,11 @@ import {
 } from '../tokens/service.ts';
 import { describeNews, type OutdatedRow } from './answers.ts';
 import type { AutoUpdate } from './schema.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import type { TypedClient } from '../../daemon/commands/client.ts';
+import { heldDeployment, openDeployment } from '../../daemon/operations/deployments/deployments.ts';
+import { isOpen } from '../../daemon/plan/schedule/windows.ts';
+import { zoneOffset } from '../../daemon/base/time-zones.ts';
 
 const dayMs = 86_400_000;
 /** Less than a day, so that the time of an update does not drift out of a daily window. */

@@ -8,14 +8,19 @@ import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { warningMark } from '../../daemon/answers/wire.ts';
-import { editAndPlan, tryDocument, viewAfter } from '../../daemon/sdk/edits.ts';
-import { putOf, readConfig } from '../../daemon/sdk/images.ts';
-import { callOf, runOn, type ParamsOf } from '../../daemon/sdk/operations.ts';
-import { deploymentsOf, isAutomation, withImagePorts } from '../../daemon/sdk/services.ts';
 import type { OutdatedRow, UpdateAnswer } from './answers.ts';
 import { registryHost } from './outdated.ts';
 import { declaredMajors, hasVersionTag } from './versions.ts';
 import { describeFailure, rejectedImages } from './outcome.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { tryDocument } from '../../daemon/operations/edit-document.ts';
+import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
+import { putOf } from '../../daemon/operations/images/image.ts';
+import { readConfig, withImagePorts } from '../../daemon/operations/images/image-config.ts';
+import { callOf } from '../../daemon/commands/call.ts';
+import { runOn } from '../../daemon/operations/find-host.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
+import { deploymentsOf, isAutomation } from '../../daemon/operations/deployments/deployments.ts';
 
 type Params = ParamsOf<(typeof commands)['image update']>;
 

@@ -1,7 +1,6 @@
 /** Identifies builds, and parses the status that each host publishes about its own. */
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import {
   textOrEmpty,
@@ -14,6 +13,7 @@ import {
   type Parsed,
 } from '../../crdt/shapes.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export const hashPattern = /^[0-9a-f]{64}$/;
 

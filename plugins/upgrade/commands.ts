@@ -1,17 +1,19 @@
 /** Commands for upgrading Trellis itself. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
+import type { UpgradeAnswer, UpgradeStatus } from './answers.ts';
+import { answerView, statusView } from './cli/views.ts';
+import { observeMsDefault } from './limits.ts';
 import {
   booleanFlag,
   confirmDryRun,
   durationFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
-} from '../../daemon/commands/flags.ts';
-import type { UpgradeAnswer, UpgradeStatus } from './answers.ts';
-import { answerView, statusView } from './cli/views.ts';
-import { observeMsDefault } from './limits.ts';
+  command,
+  section,
+  typed,
+} from '../../daemon/sdk/commands.ts';
 
 const hostsArg = {
   name: 'HOST',
@@ -89,7 +91,7 @@ export default section('cluster', {
   'upgrade status': command({
     summary: "Show each host's build and the progress of the latest upgrade",
     about: 'Exits with code 1 if the latest upgrade has failed.',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis upgrade status'],
     answer: typed<UpgradeStatus>(),
     view: statusView,

@@ -1,10 +1,10 @@
 /** Upgrades the hosts of an environment one at a time. */
-import { definePlugin } from '../../daemon/process/plugin.ts';
 import { upgradeTopic } from './builds.ts';
 import { UpgradeAgent } from './agent/agent.ts';
 import { upgradeOperations } from './operations/upgrade.ts';
 import { bundlesInUse } from './status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
+import { definePlugin } from '../../daemon/sdk/daemon.ts';
 
 export default definePlugin({
   operations: upgradeOperations,

@@ -1,11 +1,9 @@
 /** Reports an upgrade that has failed, awaits approval or is in progress. */
-import { objectRefs } from '../../daemon/base/problem.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { UpgradeStatus } from './answers.ts';
 import { latestUpgrade } from './request.ts';
 import { upgradeStatus } from './status.ts';
-import type { Check } from '../../daemon/health/check.ts';
+import { objectRefs, defineHooks, type Check } from '../../daemon/sdk/hooks.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 function inState(node: NodeApi, state: UpgradeStatus['state']): readonly UpgradeStatus[] {
   if (latestUpgrade(node) === null) return [];

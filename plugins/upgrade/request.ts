@@ -2,8 +2,6 @@
 import { z } from 'zod';
 import { createHash } from 'node:crypto';
 import type { EnvView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { isApprovalOn } from '../../daemon/sdk/edits.ts';
 import { hashPattern, buildShape } from './builds.ts';
 import { approvedPointer, requestPointer } from './schema.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
@@ -16,6 +14,7 @@ import {
   parseAs,
   type Parsed,
 } from '../../crdt/shapes.ts';
+import { isApprovalOn, type NodeApi } from '../../daemon/sdk/cluster.ts';
 
 /** `blob` is the hash of the bundle's archive. A rollback omits it, and uses the build that the host has kept. */
 const targetShape = buildShape.extend({ blob: optional(z.string().regex(hashPattern)) });

@@ -2,11 +2,11 @@
 import { z } from 'zod';
 import { readlinkSync } from 'node:fs';
 import { knownLevel } from '../../crdt/levels.ts';
-import { hostNames } from '../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../daemon/process/plugin.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
-import { unlessFailing } from '../../daemon/base/system-calls.ts';
+import type { HostContext } from '../../daemon/sdk/daemon.ts';
+import { unlessFailing } from '../../daemon/sdk/basics.ts';
+import { hostNames } from '../../daemon/sdk/cluster.ts';
 
 /** Later releases read this from disk, so it may only gain optional fields. */
 export const baselineShape = z.object({

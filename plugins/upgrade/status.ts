@@ -1,10 +1,10 @@
 /** Derives the state of an upgrade from the request and the hosts' own reports. Every host computes the same. */
 import { count } from '../../crdt/listed.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { isOpen, type UpgradeRow, type UpgradeStatus } from './answers.ts';
 import { formatBuild, isSwitching, upgradeFactOf, versionOf, type UpgradeFact } from './builds.ts';
 import { awaitsApproval, latestUpgrade, type Upgrade } from './request.ts';
+import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 
 export interface Member {
   readonly host: HostView;

@@ -1,9 +1,10 @@
 /** Implements `trellis project set-variables`. */
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import { invalid } from '../../daemon/base/errors.ts';
-import { readFileText } from '../../daemon/sdk/cli-files.ts';
-import { callOperation, show, usageError } from '../../daemon/sdk/cli.ts';
-import type { Run } from '../../daemon/sdk/commands.ts';
+import { readFileText } from '../../daemon/cli/desired-input.ts';
+import { callOperation, printAnswer } from '../../daemon/cli/show.ts';
+import { usageError } from '../../daemon/commands/lookup.ts';
+import type { Run } from '../../daemon/commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const { assignments, fromFile, unset, service, secret, plain, ...params } = run.params;
@@ -29,7 +30,7 @@ export async function run(run: Run): Promise<number> {
     ...(list(plain).includes(name) && { origin: 'local' }),
     ...(list(secret).includes(name) && { origin: 'secret' }),
   }));
-  show(run, await callOperation(run, { ...params, variables }));
+  printAnswer(run, await callOperation(run, { ...params, variables }));
   return 0;
 }
 

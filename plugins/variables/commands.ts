@@ -1,8 +1,8 @@
 /** Commands for the variables of a project. */
 import {
-  changes,
+  editsConfiguration,
   localFileFlag,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
   booleanFlag,
@@ -10,8 +10,8 @@ import {
   waitFlags,
 } from '../../daemon/commands/flags.ts';
 import { listView } from '../../daemon/commands/layout.ts';
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
+import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
 
 export interface VariableRow {
   /** Empty for a stored variable of the whole project. */
@@ -38,7 +38,7 @@ export default section('services', {
   'project variables': command({
     summary: 'List the variables of a project and their origins',
     about: 'Change them with `trellis project set-variables`.',
-    ...reads,
+    ...readOnlyAccess,
     positionals,
     examples: ['trellis project variables shop'],
     answer: typed<readonly VariableRow[]>(),
@@ -55,7 +55,7 @@ export default section('services', {
     about:
       'Stored variables take the place of .env in every deployment, also in the first. Values that look secret go to the vault. ' +
       'Pass passwords with --from-file, because other users can see a command line.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [
       ...positionals,
       { name: 'NAME=VALUE', param: 'assignments', isMany: true, isOptional: true, only: 'cli' },

@@ -1,12 +1,9 @@
 /** Lists and changes the variables of a project. */
 import { z } from 'zod';
 import commands, { type VariableRow } from './commands.ts';
-import { apply, isComposeProject, storesSettings } from '../../daemon/sdk/apply.ts';
 import { literal, parseTemplate } from '../../crdt/file/templates.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { servicesOfProject } from '../../daemon/sdk/services.ts';
 import { firstOf, listed } from '../../crdt/listed.ts';
 import { compareText } from '../../crdt/codec.ts';
 import type { EnvView } from '../../crdt/model.ts';
@@ -20,12 +17,19 @@ import {
   settingsOf,
 } from '../../crdt/file/project-settings.ts';
 import { nameSchema } from '../../crdt/records.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { objectIds } from '../../daemon/sdk/edits.ts';
 import { variablesPointer, localVariables } from '../../crdt/file/project-origin.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { shortSource } from '../../crdt/file/edit-message.ts';
 import { commandSource, objectInFile } from '../../crdt/kinds/object.ts';
+import { apply } from '../../daemon/operations/desired/run-apply.ts';
+import {
+  isComposeProject,
+  storesSettings,
+} from '../../daemon/operations/projects/project-settings.ts';
+import { handle } from '../../daemon/operations/handle.ts';
+import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
+import { objectIds } from '../../daemon/operations/object-ids.ts';
 
 const changeSchema = z.strictObject({
   service: z

@@ -27,7 +27,7 @@ export function typeSchemas(): TypeSchemas {
     ...DEFAULT_CONFIG,
     path: path.join(
       root,
-      '{daemon/cli/commands/*,plugins/*/commands,plugins/*/*/commands,daemon/api/route-answers}.ts',
+      '{daemon/commands/core/*,plugins/*/commands,plugins/*/*/commands,daemon/api/route-answers}.ts',
     ),
     tsconfig: path.join(root, 'tsconfig.json'),
     skipTypeCheck: true,

@@ -12,7 +12,7 @@ import {
 import { relay } from '../contexts/ssh.ts';
 import { readFileText } from '../desired-input.ts';
 import { listView } from '../../commands/layout.ts';
-import { show } from '../show.ts';
+import { printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 
 const hostsMax = 10;
@@ -49,7 +49,11 @@ async function add(run: Run, name: string): Promise<void> {
   const next = isDefault
     ? ', which is the default; run `trellis login`'
     : `; run \`trellis login --context ${name}\``;
-  show(run, { name, isDefault }, () => `${previous ? 'replaced' : 'added'} context ${name}${next}`);
+  printAnswer(
+    run,
+    { name, isDefault },
+    () => `${previous ? 'replaced' : 'added'} context ${name}${next}`,
+  );
 }
 
 function parseAddress(text: string): string {
@@ -97,7 +101,7 @@ function list(run: Run): void {
     OPERATOR: row.operator,
     ADDRESSES: row.addresses.join(' '),
   }));
-  show(run, rows, view);
+  printAnswer(run, rows, view);
 }
 
 function use(run: Run, name: string): void {
@@ -109,13 +113,13 @@ function use(run: Run, name: string): void {
   updateContexts(run.terminal.env, (all) =>
     all.map((one) => ({ ...one, isDefault: one.name === name })),
   );
-  show(run, { name }, () => `the default context is now ${name}`);
+  printAnswer(run, { name }, () => `the default context is now ${name}`);
 }
 
 function remove(run: Run, name: string): void {
   findContext(run.terminal.env, name);
   updateContexts(run.terminal.env, (all) => all.filter((one) => one.name !== name));
-  show(run, { name }, () => `removed context ${name}; its cluster is unchanged`);
+  printAnswer(run, { name }, () => `removed context ${name}; its cluster is unchanged`);
 }
 
 function refuse(reason: string): never {

@@ -6,7 +6,7 @@ import type { DeploymentOutput } from '../../answers/deployment.ts';
 import { askForConfirmation } from '../../commands/confirm.ts';
 import { when } from '../../commands/layout.ts';
 import { plainText } from '../../commands/plain-text.ts';
-import { progressHooks, show } from '../show.ts';
+import { progressHooks, printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
@@ -43,6 +43,6 @@ export async function run(run: Run): Promise<void> {
     if (run.options.isConfirmed)
       for (const text of [...held.dataChanges, age]) hooks.onProgress?.(warningMark + text);
     const done = await client.call('project/confirm-deployment', confirmed, hooks);
-    show(run, [run.options.isJson ? done : { ...done, dataChanges: [] }]);
-  } else show(run, await client.call('project/deployments', named));
+    printAnswer(run, [run.options.isJson ? done : { ...done, dataChanges: [] }]);
+  } else printAnswer(run, await client.call('project/deployments', named));
 }

@@ -1,7 +1,7 @@
 /** Implements `trellis diff -f FILE`, which exits with code 1 if there are differences. */
 import { desiredInput } from '../desired-input.ts';
 import { callWithFile, printNotes } from '../file-call.ts';
-import { show } from '../show.ts';
+import { printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
@@ -13,6 +13,6 @@ export async function run(run: Run): Promise<number> {
   // not part of the diff.
   const { firstRole: _role, beginOn: _host, empty: _empty, ...file } = input.params;
   const data = await callWithFile<'desired/diff'>(run, { ...input, report: undefined }, file);
-  show({ ...run, params: { ...run.params, isCompose: input.project !== undefined } }, data);
+  printAnswer({ ...run, params: { ...run.params, isCompose: input.project !== undefined } }, data);
   return data.changes.length > 0 || data.secrets !== undefined ? 1 : 0;
 }

@@ -13,7 +13,7 @@ import { asClusterError, messageParts } from '../../base/errors.ts';
 import type { DoctorAnswer } from '../../answers/doctor.ts';
 import { programsCheck } from '../../operations/doctor/doctor-programs.ts';
 import { resolvePaths } from '../../base/paths.ts';
-import { callOperation, show } from '../show.ts';
+import { callOperation, printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import { bad, good, warn, type CheckResult } from '../../health/check-result.ts';
 
@@ -22,7 +22,7 @@ const freeBytesMin = 2 * 2 ** 30;
 
 export async function run(run: Run): Promise<number> {
   const answer = await examine(run);
-  show(run, answer);
+  printAnswer(run, answer);
   return answer.ok ? 0 : 1;
 }
 

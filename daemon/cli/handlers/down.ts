@@ -10,7 +10,7 @@ import { desiredInput } from '../desired-input.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
 import { applyFile, printNotes } from '../file-call.ts';
 import { plainText } from '../../commands/plain-text.ts';
-import { progressHooks, show } from '../show.ts';
+import { progressHooks, printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import type { CallParams } from '../../commands/call.ts';
 import { notFound } from '../../base/only-match.ts';
@@ -71,7 +71,7 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
     printNotes(run, [
       `keeping ${left.services.join(', ')}, which this file does not define: ${whole}`,
     ]);
-  if (run.params['dryRun'] === true) return show(run, dry);
+  if (run.params['dryRun'] === true) return printAnswer(run, dry);
   const rows = await run.client.call('storage/ls', scope);
   const kept = rows.filter(({ name, id }) => id !== '' && pruned.includes(`storage ${name}`));
   await askForConfirmation(

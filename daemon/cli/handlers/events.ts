@@ -4,11 +4,11 @@
  */
 import type { EventRow } from '../../answers/overview.ts';
 import { plainData } from '../../commands/plain-text.ts';
-import { progressHooks, show } from '../show.ts';
+import { progressHooks, printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import { count } from '../../../crdt/listed.ts';
 import { maxFlag } from '../../commands/flags.ts';
-import { state, when } from '../../commands/layout.ts';
+import { formatState, when } from '../../commands/layout.ts';
 import type { Style } from '../../commands/terminal.ts';
 import { usageError } from '../../commands/lookup.ts';
 
@@ -34,7 +34,7 @@ export async function run(run: Run): Promise<void> {
       else print(event);
     },
   });
-  if (options.isJson && !isFollowing) show(run, events);
+  if (options.isJson && !isFollowing) printAnswer(run, events);
   else for (const event of events.slice(Math.max(0, events.length - max))) print(event);
 }
 
@@ -50,7 +50,7 @@ async function showEventsAround(run: Run): Promise<void> {
   if (other !== undefined)
     throw usageError(`--around cannot be combined with --${other}`, 'events');
   const answer = await client.call('cluster/moment', { at: String(at), env }, progressHooks(run));
-  if (options.isJson) return show(run, answer);
+  if (options.isJson) return printAnswer(run, answer);
   const { rows, leftOut, unheard } = plainData(answer);
   for (const { at: time, what, host, operator = '', severity, kind = what, text } of rows) {
     const event = { at: time, host: host ?? operator, seq: 0, severity, kind, text };
@@ -75,7 +75,7 @@ const effects: ReadonlyMap<string, string> = new Map([
 ]);
 
 function eventLine(event: EventRow, style: Style): string {
-  const severity = state(event.severity, style);
+  const severity = formatState(event.severity, style);
   return `${style.dim(when(event.at))}  ${event.host}  ${severity}  ${event.kind}  ${event.text}`;
 }
 

@@ -10,7 +10,7 @@ import { ClusterError } from '../../base/errors.ts';
 import type { Run } from '../../commands/spec.ts';
 import { terminalSize } from '../terminal.ts';
 import type { CallParams } from '../../commands/call.ts';
-import { show } from '../show.ts';
+import { printAnswer } from '../show.ts';
 import type { DuplexCall } from '../../commands/client.ts';
 
 const scripts: Readonly<Record<string, string>> = {
@@ -104,7 +104,7 @@ type Kept = Readonly<Record<'stdout' | 'stderr', KeptOutput>>;
 function finish(run: Run, { exitCode, host, instance }: ExecAnswer, kept: Kept): number {
   const output = { stdout: kept.stdout.text, stderr: kept.stderr.text };
   const isCut = kept.stdout.isCut || kept.stderr.isCut;
-  if (run.options.isJson) show(run, { host, instance, exitCode, ...output, isCut });
+  if (run.options.isJson) printAnswer(run, { host, instance, exitCode, ...output, isCut });
   return exitCode;
 }
 

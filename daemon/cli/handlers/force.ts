@@ -5,13 +5,13 @@
  */
 import { ClusterError } from '../../base/errors.ts';
 import { askForConfirmation, dryRun } from '../../commands/confirm.ts';
-import { show, callOperation } from '../show.ts';
+import { printAnswer, callOperation } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const { command, params, terminal } = run;
   const preview = await dryRun(run);
-  if (params['dryRun'] === true) return show(run, preview);
+  if (params['dryRun'] === true) return printAnswer(run, preview);
   const { plan = [], from } = preview;
   const { name, confirm } = params;
   const expected = Array.isArray(name) ? name.join(' ') : null;
@@ -35,5 +35,5 @@ export async function run(run: Run): Promise<void> {
   // Send the name of the lease holder that the prompt showed, so that only that host is declared dead, even if another
   // host has acquired the lease since.
   const of = from === undefined ? {} : { of: from ?? '' };
-  show(run, await callOperation(run, { ...params, ...of, confirm: given }));
+  printAnswer(run, await callOperation(run, { ...params, ...of, confirm: given }));
 }

@@ -2,12 +2,12 @@
  * Implements `trellis history [OBJECT]`. Two arguments are an object kind and a name. A single argument is a path
  * prefix, such as services/site/image.
  */
-import { show, callOperation } from '../show.ts';
+import { printAnswer, callOperation } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
   const { object, ...params } = run.params;
   const text = Array.isArray(object) ? object.join(' ').trim() : '';
   const asked = text === '' ? {} : text.includes(' ') ? { object: text } : { path: text };
-  show(run, await callOperation(run, { ...params, ...asked }));
+  printAnswer(run, await callOperation(run, { ...params, ...asked }));
 }

@@ -1,5 +1,5 @@
 /** Implements `trellis image push`. In a context, it first uploads the image from this machine. */
-import { callOperation, show } from '../show.ts';
+import { callOperation, printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 
 export async function run(run: Run): Promise<void> {
@@ -8,5 +8,5 @@ export async function run(run: Run): Promise<void> {
     const { uploadImage } = await import('../compose/upload-image.ts');
     params['manifest'] = await uploadImage(run, String(params['image']));
   }
-  show(run, await callOperation(run, params));
+  printAnswer(run, await callOperation(run, params));
 }

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { asClusterError, ClusterError } from '../../base/errors.ts';
 import { knownPassphrase, newPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { readTextFile, recoveryIn } from '../passphrase.ts';
-import { show, callOperation } from '../show.ts';
+import { printAnswer, callOperation } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import { clusterCreated } from '../../commands/views/cluster.ts';
 import { loginLink } from '../../commands/views/operators.ts';
@@ -20,7 +20,7 @@ export async function run(run: Run): Promise<void> {
     // Use an absolute path, because the daemon writes the file and has a different working directory.
     ...(typeof recoveryFile === 'string' ? { recoveryFile: resolve(recoveryFile) } : {}),
   });
-  show(run, created, clusterCreated);
+  printAnswer(run, created, clusterCreated);
   // Print the login link only on a terminal, so that this secret does not end up in a log.
   if (run.terminal.isOutTty && !run.options.isJson) await showLoginLink(run);
 }
@@ -51,7 +51,7 @@ async function showLoginLink(run: Run): Promise<void> {
   try {
     const link = await run.client.call('operator/link', {});
     run.terminal.out('\n');
-    show(run, link, loginLink);
+    printAnswer(run, link, loginLink);
   } catch (error) {
     run.terminal.note(
       `could not create a login link for the web UI: ${asClusterError(error).message}`,

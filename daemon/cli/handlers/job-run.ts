@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { RunRow } from '../../answers/job.ts';
 import type { OutputText } from '../../answers/wire.ts';
-import { show, callOperation } from '../show.ts';
+import { printAnswer, callOperation } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import { resultText } from '../../commands/views/jobs.ts';
 
@@ -16,13 +16,13 @@ export async function run(run: Run): Promise<number> {
   const job = String(params['job']);
   if (follow !== true) {
     const text = `started ${job} on ${startedRun.host}; run \`trellis logs ${job}\` to see its output`;
-    if (options.isJson) show(run, startedRun);
+    if (options.isJson) printAnswer(run, startedRun);
     else terminal.out(`${text}\n`);
     return 0;
   }
   const isOver = client.call('job/wait', { ...asked, job, number: startedRun.number });
   const ended = await followRun(run, startedRun, isOver);
-  if (options.isJson) show(run, ended);
+  if (options.isJson) printAnswer(run, ended);
   else terminal.note(`${job} on ${ended.host}: ${resultText(ended, terminal.style)}`);
   return ended.exitCode ?? (ended.state === 'done' ? 0 : 1);
 }

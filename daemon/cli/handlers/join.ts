@@ -5,7 +5,7 @@
 import { readTextFile, readSecretInput } from '../passphrase.ts';
 import type { Run } from '../../commands/spec.ts';
 import { joinedCluster } from '../../commands/views/cluster.ts';
-import { callOperation, show } from '../show.ts';
+import { callOperation, printAnswer } from '../show.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import { usageError } from '../../commands/lookup.ts';
 
@@ -19,7 +19,7 @@ export async function run(run: Run): Promise<void> {
   const { codeFile, caFile, ...params } = run.params;
   const ticket = parseTicket(await readCode(run, codeFile));
   const ca = typeof caFile === 'string' ? { caPem: readTextFile(caFile) } : {};
-  show(run, await callOperation(run, { ...ticket, ...params, ...ca }), joinedCluster);
+  printAnswer(run, await callOperation(run, { ...ticket, ...params, ...ca }), joinedCluster);
 }
 
 /**

@@ -19,7 +19,7 @@ import type { Run } from '../../commands/spec.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { systemClock } from '../../base/clock.ts';
 import { unlessFailing } from '../../base/system-calls.ts';
-import { show } from '../show.ts';
+import { printAnswer } from '../show.ts';
 
 const waitMsDefault = 30_000;
 /** Upper limit for `--wait`, because a timer longer than 2^31 ms would fire immediately. */
@@ -178,7 +178,7 @@ class Lock {
         reason: 'the command could not be moved into the cgroup that stops it if the lock is lost',
       });
     if (code === notEntered && !isOurs()) throw lost('it expired before the command started');
-    if (options.isJson) show(this.#run, { name, epoch, exitCode: code, ...kept });
+    if (options.isJson) printAnswer(this.#run, { name, epoch, exitCode: code, ...kept });
     return code;
   }
 

@@ -3,7 +3,7 @@ import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import type { Run } from '../../commands/spec.ts';
 import { ClusterError, invalid } from '../../base/errors.ts';
 import { loggedIn } from '../../commands/views/cluster.ts';
-import { callOperation, show } from '../show.ts';
+import { callOperation, printAnswer } from '../show.ts';
 
 export async function run(run: Run): Promise<void> {
   const { passphraseFile: _, ...params } = run.params;
@@ -21,7 +21,7 @@ export async function run(run: Run): Promise<void> {
       return await callOperation(run, { ...params, passphrase, code });
     },
   );
-  show(run, answer, run.command.view ?? loggedIn);
+  printAnswer(run, answer, run.command.view ?? loggedIn);
 }
 
 /** Fails if there are several operators to choose from, so that the user is not prompted for a passphrase in vain. */

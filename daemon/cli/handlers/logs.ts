@@ -6,7 +6,7 @@ import { TextDecoder } from 'node:util';
 import type { OutputChunk, OutputEnd } from '../../answers/wire.ts';
 import { when } from '../../commands/layout.ts';
 import { plainText } from '../../commands/plain-text.ts';
-import { progressHooks, show } from '../show.ts';
+import { progressHooks, printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import type { Style } from '../../commands/terminal.ts';
 
@@ -33,7 +33,7 @@ export async function run(run: Run): Promise<number> {
     },
   });
   splitter.flush().forEach(emit);
-  if (options.isJson && !isFollowing) show(run, entries);
+  if (options.isJson && !isFollowing) printAnswer(run, entries);
   const missing = answer?.failed ?? [];
   for (const { reason, isGone } of missing) if (isGone === true) terminal.note(plainText(reason));
   const failed = missing.filter(({ isGone }) => isGone !== true);

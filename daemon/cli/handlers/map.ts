@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { ClusterError, reasonOf } from '../../base/errors.ts';
 import type { MapFile } from '../../answers/map.ts';
-import { show, callOperation } from '../show.ts';
+import { printAnswer, callOperation } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import { count } from '../../../crdt/listed.ts';
 import { mapText } from '../../commands/views/map.ts';
@@ -16,7 +16,7 @@ export async function run(run: Run): Promise<void> {
   const data = await callOperation(run, { ...params, format }).catch((error: unknown) => {
     throw explainOlderDaemon(error);
   });
-  if (typeof output !== 'string') return show(run, data, mapText);
+  if (typeof output !== 'string') return printAnswer(run, data, mapText);
   const file = data as MapFile;
   const bytes = file.format === 'svg' ? Buffer.from(file.text) : Buffer.from(file.base64, 'base64');
   try {
@@ -26,7 +26,7 @@ export async function run(run: Run): Promise<void> {
     throw new ClusterError('INVALID', { reason }, error);
   }
   const pages = file.format === 'svg' ? 1 : file.pages;
-  if (run.options.isJson) show(run, { file: output, bytes: bytes.length, pages });
+  if (run.options.isJson) printAnswer(run, { file: output, bytes: bytes.length, pages });
   else run.terminal.out(`${output}: ${count(pages, 'page')}\n`);
 }
 

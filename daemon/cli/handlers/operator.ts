@@ -15,7 +15,7 @@ import {
   passphraseChanged,
   adminRecovered,
 } from '../../commands/views/operators.ts';
-import { callOperation, show } from '../show.ts';
+import { callOperation, printAnswer } from '../show.ts';
 
 export async function run(run: Run): Promise<void> {
   await { enter, passwd, recover }[run.command.words[1] as 'enter' | 'passwd' | 'recover'](run);
@@ -25,14 +25,18 @@ async function enter(run: Run): Promise<void> {
   const { passphraseFile, codeFile, ...params } = run.params;
   const code = (await readCode(run, codeFile)).trim();
   const passphrase = (await newPassphrase(run, passphraseFile)) ?? undefined;
-  show(run, await callOperation(run, { ...params, code, passphrase }), operatorEntered);
+  printAnswer(run, await callOperation(run, { ...params, code, passphrase }), operatorEntered);
 }
 
 async function passwd(run: Run): Promise<void> {
   const { passphraseFile: _, newPassphraseFile, ...params } = run.params;
   const passphrase = passphraseFromFile(run) ?? (await knownPassphrase(run));
   const chosen = { newPassphrase: (await newPassphrase(run, newPassphraseFile)) ?? undefined };
-  show(run, await callOperation(run, { ...params, passphrase, ...chosen }), passphraseChanged);
+  printAnswer(
+    run,
+    await callOperation(run, { ...params, passphrase, ...chosen }),
+    passphraseChanged,
+  );
 }
 
 async function recover(run: Run): Promise<void> {
@@ -40,7 +44,7 @@ async function recover(run: Run): Promise<void> {
   const recovery = recoveryIn(await readSecretInput(run, keyFile, 'Recovery key: '));
   const canAsk = params['check'] !== true;
   const passphrase = (await newPassphrase(run, passphraseFile, { canAsk })) ?? undefined;
-  show(run, await callOperation(run, { ...params, recovery, passphrase }), adminRecovered);
+  printAnswer(run, await callOperation(run, { ...params, recovery, passphrase }), adminRecovered);
 }
 
 /** Reads the enrollment code. It is never a command-line argument, because other users of the machine could read it. */

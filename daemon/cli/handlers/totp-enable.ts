@@ -1,7 +1,7 @@
 /** Implements `trellis totp enable`, which shows a secret and confirms it with a first code. */
 import type { TotpEnabled } from '../../answers/operator.ts';
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
-import { callOperation, show } from '../show.ts';
+import { callOperation, printAnswer } from '../show.ts';
 import type { Run } from '../../commands/spec.ts';
 import { usageError } from '../../commands/lookup.ts';
 
@@ -11,13 +11,13 @@ export async function run(run: Run): Promise<void> {
     throw usageError('give both --setup and --code, or neither', 'totp enable');
   const params = { ...rest, passphrase: passphraseFromFile(run) ?? (await knownPassphrase(run)) };
   const enable = async (more: object): Promise<void> =>
-    show(run, await callOperation(run, { ...params, ...more }), formatEnabled);
+    printAnswer(run, await callOperation(run, { ...params, ...more }), formatEnabled);
   if (setup !== undefined) return await enable({ setup, code });
   const made = await run.client.call('totp/prepare', params);
   const finish = `run \`trellis totp enable --setup ${made.setup} --code CODE\` with your passphrase`;
   if (!run.terminal.isInTty) {
     const text = `not enabled yet: add the key ${made.secret} to your authenticator app, and ${finish}`;
-    return show(run, made, () => text);
+    return printAnswer(run, made, () => text);
   }
   await run.terminal.write('stderr', Buffer.from(drawQrCode(made.qr)));
   run.terminal.note(`Scan this with your authenticator app, or enter the key ${made.secret}`);

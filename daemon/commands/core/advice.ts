@@ -1,5 +1,5 @@
 /** Commands that show or apply recommendations for fitting all instances onto the hosts. */
-import { dryRunFlag, expectedPlanFlag, reads, mutation } from '../flags.ts';
+import { dryRunFlag, expectedPlanFlag, readOnlyAccess, mutation } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import { planAdvice, planRoom } from '../views/desired.ts';
 import type { AdviceAnswer, PlanAnswer } from '../../answers/edit.ts';
@@ -10,7 +10,7 @@ export const adviceCommands = section('desired state', {
     about:
       'Simulates small changes to the cluster: removing a host, giving a spare host a role, adding a host, or moving instances. ' +
       'Nothing is changed. Each recommendation includes the command that applies it.',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis plan advise'],
     answer: typed<AdviceAnswer>(),
     view: planAdvice,

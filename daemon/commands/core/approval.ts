@@ -2,7 +2,7 @@
 import type { EditAnswer, PlanAnswer } from '../../answers/edit.ts';
 import { command, section, typed } from '../command.ts';
 import {
-  changes,
+  editsConfiguration,
   confirmDryRun,
   dryRunFlag,
   mutation,
@@ -11,7 +11,7 @@ import {
   watchFlag,
 } from '../flags.ts';
 import { planApproved } from '../views/desired.ts';
-import { edited } from '../views/edits.ts';
+import { editView } from '../views/edits.ts';
 
 const idArg = {
   name: 'ID',
@@ -25,7 +25,7 @@ export const approvalCommands = section('desired state', {
     about:
       'With `trellis env set approval plans`, a plan is deployed once two different operators have signed it. Operators sign their own changes by ' +
       'making them. Fails with STALE if the changes are no longer those that the ID stands for.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [idArg],
     flags: [
       { ...waitFlag, summary: 'Wait until the services are healthy or have failed' },
@@ -46,7 +46,7 @@ export const approvalCommands = section('desired state', {
     examples: ['trellis plan withdraw 5d41402abc4b2a76b9719d911017c592'],
     audited: ['id'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
 });

@@ -7,7 +7,7 @@ import {
   integerFlag,
   localFileFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
   timeoutFlag,
@@ -195,7 +195,7 @@ export const clusterCommands = section('cluster', {
   }),
   'invite ls': command({
     summary: 'List invitations and the hosts that are joining with them',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis invite ls'],
     answer: typed<readonly InviteRow[]>(),
     view: inviteTable,
@@ -205,7 +205,7 @@ export const clusterCommands = section('cluster', {
     about:
       'Reports when a host downloads the installer, presents its code, joins and becomes ready. If a host is rejected, shows why and how to fix it. ' +
       'You can run this command on any host in the cluster.',
-    ...reads,
+    ...readOnlyAccess,
     timeLimitMs: watchMsMax + 60_000,
     positionals: [inviteArg],
     flags: [
@@ -344,7 +344,7 @@ export const clusterCommands = section('cluster', {
   }),
   whoami: command({
     summary: 'Show who is logged in on this host and when the login expires',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis whoami', 'trellis whoami --json'],
     call: 'operator/whoami',
     isOwnLogin: true,

@@ -29,7 +29,7 @@ import {
   integerFlag,
   labelFlags,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
 } from '../flags.ts';
 import { imageLs, imagePush, volumeLs } from '../views/services.ts';
@@ -142,7 +142,7 @@ const execFlags = [
 export const containerCommands = section('services', {
   'service logs': command({
     summary: "Show the logs of a service's instances from all hosts",
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ ...anyServiceArg, isOptional: true }],
     flags: [
       ...logFlags,
@@ -205,7 +205,7 @@ export const containerCommands = section('services', {
   },
   'instance logs': command({
     summary: 'Show the logs of an instance on this host',
-    ...reads,
+    ...readOnlyAccess,
     withoutEnv: true,
     positionals: [instanceArg],
     flags: logFlags,
@@ -249,7 +249,7 @@ export const containerCommands = section('services', {
   }),
   'image ls': command({
     summary: 'List the images stored in the cluster',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis image ls'],
     answer: typed<readonly ImageRow[]>(),
     view: imageLs,
@@ -270,14 +270,14 @@ export const containerCommands = section('services', {
   }),
   'image find': command({
     summary: 'Check which images are available on this host, in the cluster or in a registry',
-    ...reads,
+    ...readOnlyAccess,
     access: 'operator',
     positionals: [{ ...imagesArg, countMax: 1_000 }],
     answer: typed<ImagesFound>(),
   }),
   'image store': command({
     summary: 'Check for or store an image layer or file that a client or a linked cluster sends',
-    ...reads,
+    ...readOnlyAccess,
     access: 'operator',
     timeLimitMs: transferTimeLimitMs,
     answer: typed<{ readonly isStored: boolean }>(),
@@ -286,7 +286,7 @@ export const containerCommands = section('services', {
   }),
   'image fetch': command({
     summary: 'Pull an image from its registry so that this host can provide it to the cluster',
-    ...reads,
+    ...readOnlyAccess,
     access: 'local',
     timeLimitMs: transferTimeLimitMs,
     withoutEnv: true,
@@ -295,7 +295,7 @@ export const containerCommands = section('services', {
   }),
   'image keep': command({
     summary: 'Download service images and files to this host as an additional copy',
-    ...reads,
+    ...readOnlyAccess,
     access: 'local',
     timeLimitMs: transferTimeLimitMs,
     withoutEnv: true,
@@ -308,7 +308,7 @@ export const containerCommands = section('services', {
     summary: 'List volumes on hosts, including those of removed services',
     about:
       "An image can declare directories as volumes. If no Trellis storage covers such a directory, the host's container engine keeps its data until you delete it.",
-    ...reads,
+    ...readOnlyAccess,
     flags: [volumeHostFlag],
     examples: ['trellis volume ls', 'trellis volume ls --host h2'],
     answer: typed<readonly VolumeRow[]>(),

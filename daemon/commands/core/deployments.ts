@@ -6,7 +6,14 @@ import type {
   LogPart,
 } from '../../answers/deployment.ts';
 import { command, section, typed } from '../command.ts';
-import { booleanFlag, changes, integerFlag, projectArg, reads, stringFlag } from '../flags.ts';
+import {
+  booleanFlag,
+  editsConfiguration,
+  integerFlag,
+  projectArg,
+  readOnlyAccess,
+  stringFlag,
+} from '../flags.ts';
 import { deploymentList } from '../views/deployments.ts';
 
 const numberArg = {
@@ -31,7 +38,7 @@ export const deploymentCommands = section('services', {
     summary: "List a project's deployments, show a log, or confirm one that is held",
     about:
       'Without NUMBER, --log shows the latest deployment. Git and automatic image updates hold a deployment that would change existing data.',
-    ...reads,
+    ...readOnlyAccess,
     positionals: ofDeployment,
     flags: [
       booleanFlag(
@@ -79,7 +86,7 @@ export const deploymentCommands = section('services', {
   }),
   'project confirm-deployment': command({
     summary: 'Accept the data changes of a held deployment, and deploy it',
-    ...changes,
+    ...editsConfiguration,
     positionals: ofDeployment,
     flags: [
       booleanFlag('dry-run', 'Only return the held deployment'),
@@ -105,7 +112,7 @@ export const deploymentCommands = section('services', {
   }),
   'project finish-deployment': command({
     summary: "Wait for the caller's open deployment, undo it if necessary, and record the outcome",
-    ...changes,
+    ...editsConfiguration,
     positionals: [projectArg],
     flags: [errorFlag, commitFlag, { ...requestFlag, default: '' }],
     audited: ['commit'],
@@ -113,7 +120,7 @@ export const deploymentCommands = section('services', {
   }),
   'storage measure': command({
     summary: 'Measure the data at a path in a storage on this host',
-    ...reads,
+    ...readOnlyAccess,
     otherEnv: 'refuse',
     positionals: [
       { name: 'STORAGE', param: 'name', isName: true },

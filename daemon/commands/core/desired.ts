@@ -2,7 +2,7 @@
 import type { Flag } from '../spec.ts';
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   dryRunFlag,
   expectedPlanFlag,
   expectedPlanParam,
@@ -10,7 +10,7 @@ import {
   maxFlag,
   mutation,
   nowFlag,
-  reads,
+  readOnlyAccess,
   serviceTimeoutFlag,
   stringFlag,
   stringsFlag,
@@ -145,7 +145,7 @@ export const desiredCommands = section('desired state', {
       'The change is atomic: if the file is rejected, nothing changes. Images that a Compose file builds are built on this host, and images that exist ' +
       'only on this host are pushed to the cluster first. Without --file, the Compose file in the current directory or a parent directory is used. ' +
       'Objects are tracked by the path of the file that created them. If that path differs between machines, use --source NAME.',
-    ...changes,
+    ...editsConfiguration,
     flags: [
       fileFlag,
       ...projectFlags,
@@ -244,7 +244,7 @@ export const desiredCommands = section('desired state', {
     summary: 'Show which fields applying a file would change',
     about:
       'Exits with code 1 if there are differences. Without --file, the Compose file in the current directory or a parent directory is used.',
-    ...reads,
+    ...readOnlyAccess,
     flags: [fileFlag, ...projectFlags, fileSourceFlag, pruneFlag],
     examples: ['trellis diff -f site.yaml'],
     call: 'desired/diff',
@@ -254,7 +254,7 @@ export const desiredCommands = section('desired state', {
   }),
   export: command({
     summary: 'Export the desired state as a file for `trellis apply`',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       stringFlag(
         'format',
@@ -279,7 +279,7 @@ export const desiredCommands = section('desired state', {
       'Nothing is changed. Without --file, the plan is for the current desired state. Use `trellis plan -f .` for the Compose file in the current directory. ' +
       '--without simulates removing a host, so services with `relocatable: no` are moved too. ' +
       'To preview a drain instead, run `trellis host drain HOST --dry-run`.',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       fileFlag,
       ...projectFlags,
@@ -312,7 +312,7 @@ export const desiredCommands = section('desired state', {
   'plan apply': command({
     summary: 'Apply a plan exactly as `trellis plan` showed it',
     about: 'Fails with STALE if any input of the plan has changed since then.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ name: 'ID', param: 'id', min: 6, max: 64 }],
     flags: [
       { ...waitFlag, summary: 'Wait until the services are healthy or have failed' },
@@ -337,7 +337,7 @@ export const desiredCommands = section('desired state', {
   }),
   'conflicts ls': command({
     summary: 'List fields with conflicting concurrent changes',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis conflicts ls'],
     answer: typed<readonly ConflictRow[]>(),
     view: conflictList,
@@ -359,7 +359,7 @@ export const desiredCommands = section('desired state', {
     about:
       'Shows the edits of all objects, of one object (`trellis history service mail`), or of everything under a path. Deleted objects can still be found ' +
       'by name. Environment variables, labels, commands and similar fields are listed without their values.',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [
       {
         name: 'OBJECT',
@@ -395,7 +395,7 @@ export const desiredCommands = section('desired state', {
     about:
       'Each field that still has the value set by that edit is restored to its previous value. Objects that the edit created are removed, unless they are in use ' +
       'or have been modified since. An undo is itself an edit and can be undone.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [
       {
         name: 'EDIT',
@@ -427,7 +427,7 @@ export const desiredCommands = section('desired state', {
   'file salt': command({
     summary:
       "Get the random salt used to hash a project's uploaded files, so that unchanged files keep their hashes",
-    ...reads,
+    ...readOnlyAccess,
     // Not available to read-only operators: with the salt, they could check guesses of a password in a file against the
     // file's hash.
     access: 'local',

@@ -1,7 +1,7 @@
 /** Commands for managing hosts and their roles. */
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   confirmDryRun,
   dryRunFlag,
   editFlags,
@@ -11,7 +11,7 @@ import {
   integerFlag,
   labelFlags,
   mutation,
-  reads,
+  readOnlyAccess,
   serviceTimeoutFlag,
   stringFlag,
   stringsFlag,
@@ -21,7 +21,7 @@ import {
   edits,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
-import { edited } from '../views/edits.ts';
+import { editView } from '../views/edits.ts';
 import {
   hostDetails,
   hostDrained,
@@ -83,14 +83,14 @@ export const hostCommands = section('hosts', {
   'host ls': command({
     summary: 'List hosts and their status',
     about: 'A host is joining, ready, suspect, dead, draining, drained or left.',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis host ls', 'trellis host ls --json'],
     answer: typed<readonly HostRow[]>(),
     view: hostTable,
   }),
   'host show': command({
     summary: 'Show detailed information about a host',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [optionalHostArg],
     examples: ['trellis host show', 'trellis host show h2'],
     answer: typed<HostDetails>(),
@@ -100,7 +100,7 @@ export const hostCommands = section('hosts', {
     summary: "Show a host's resource usage and availability",
     about:
       'Without --since, shows the last hour from memory, with a sample every 30 seconds. With --since, it also works while the host is offline.',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [optionalHostArg],
     flags: [historyFlag],
     examples: [
@@ -116,7 +116,7 @@ export const hostCommands = section('hosts', {
     about:
       'An empty value removes the key. A frozen host does not acquire leases automatically. It keeps the leases that it already holds, and ' +
       'fencing still applies.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [
       hostArg,
       {
@@ -142,7 +142,7 @@ export const hostCommands = section('hosts', {
     ],
     audited: ['pairs'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
   }),
   'host rename': command({
     summary: 'Rename a host',
@@ -168,7 +168,7 @@ export const hostCommands = section('hosts', {
   }),
   'host rescan': command({
     summary: "Detect a host's hardware and software again",
-    ...reads,
+    ...readOnlyAccess,
     access: 'local',
     positionals: [optionalHostArg],
     examples: ['trellis host rescan', 'trellis host rescan h2'],
@@ -194,7 +194,7 @@ export const hostCommands = section('hosts', {
       'Each instance is removed once its replacement is ready. The command returns when nothing more can move, and lists what remains. ' +
       "If you interrupt it, the drain continues. The drain is rejected if a service's data exists only on that host. With --partly, " +
       'such services keep running there and everything else moves. With --wait, the command also fails if an instance fits on no other host.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [hostArg],
     flags: [
       booleanFlag('until-boot', 'End the drain automatically after the host reboots'),
@@ -236,7 +236,7 @@ export const hostCommands = section('hosts', {
       'Use --drain for an online host. Without it, the command refuses to remove a voter that is needed for quorum. ' +
       'In that case, choose new voters first with `trellis env force-voters`. ' +
       'A host with data that no other online host has is removed only with --force.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [hostArg],
     flags: [
       booleanFlag(
@@ -266,7 +266,7 @@ export const hostCommands = section('hosts', {
     about:
       'Use this before you erase a machine. The command fails if the host has such data, unless it is the last host. ' +
       'Storage whose service runs on the host is listed too, because its last writes move only in a handover.',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [optionalHostArg],
     examples: ['trellis host sole-copies', 'trellis host sole-copies h3'],
     answer: typed<SoleCopiesAnswer>(),
@@ -275,14 +275,14 @@ export const hostCommands = section('hosts', {
   }),
   'host depart': command({
     summary: 'Make this host leave the cluster, unless it has the only copy of any data',
-    ...changes,
+    ...editsConfiguration,
     withoutEnv: true,
     flags: [booleanFlag('force', 'Leave even with the only copy of some data'), dryRunFlag],
     answer: typed<{ readonly blobs: readonly string[] }>(),
   }),
   'host wait': command({
     summary: 'Wait until a host reaches a given state',
-    ...reads,
+    ...readOnlyAccess,
     timeLimitMs: waitTimeLimitMs,
     positionals: [hostArg],
     flags: [
@@ -303,14 +303,14 @@ export const hostCommands = section('hosts', {
   }),
   'role ls': command({
     summary: 'List roles with their hosts and services',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis role ls'],
     answer: typed<readonly RoleRow[]>(),
     view: roleTable,
   }),
   'role show': command({
     summary: 'Show a role with its hosts and services',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [roleArg],
     examples: ['trellis role show web'],
     answer: typed<RoleRow>(),
@@ -347,7 +347,7 @@ export const hostCommands = section('hosts', {
   }),
   'role create': command({
     summary: 'Create a role',
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ name: 'ROLE', param: 'role', isName: true }],
     flags: [
       integerFlag('min-hosts', 'N', 'Minimum number of hosts that the role needs (default: 0)'),
@@ -360,21 +360,21 @@ export const hostCommands = section('hosts', {
     ],
     examples: ['trellis role create web --min-hosts 2'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
   }),
   'role delete': command({
     summary: 'Delete a role that no service uses',
-    ...changes,
+    ...editsConfiguration,
     positionals: [roleArg],
     flags: [...editFlags, ...labelFlags],
     examples: ['trellis role delete web --yes'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
   'host lacks': command({
     summary: 'List which of the given directories and devices are missing on this host',
-    ...reads,
+    ...readOnlyAccess,
     access: 'operator',
     withoutEnv: true,
     answer: typed<LackingParts>(),

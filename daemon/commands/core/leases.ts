@@ -20,7 +20,7 @@ import {
   hostFlag,
   moveWaitFlags,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   edits,
   waitMsMax,
@@ -84,7 +84,7 @@ function confirmFlag(what: string, max: number) {
 export const leaseCommands = section('leases', {
   'lease ls': command({
     summary: 'List leases and the hosts that hold them',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis lease ls', 'trellis lease ls --json'],
     answer: typed<readonly LeaseRow[]>(),
     view: leaseTable,
@@ -92,7 +92,7 @@ export const leaseCommands = section('leases', {
   'lease show': command({
     summary: "Show a lease's holder, failover candidates, time left and history",
     about: `${leaseNameHelp} If you are logged in, the host that holds the lease is queried, because only that host knows the remaining time and whether the workload's processes are allowed to run.`,
-    ...reads,
+    ...readOnlyAccess,
     positionals: [leaseArg],
     flags: [hereParam],
     examples: ['trellis lease show db', 'trellis lease show service db --json'],
@@ -270,14 +270,14 @@ export const leaseCommands = section('leases', {
   }),
   'env ls': command({
     summary: "List the cluster's environments in the order of the chain",
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis env ls'],
     answer: typed<readonly EnvRow[]>(),
     view: envTable,
   }),
   'env show': command({
     summary: "Show an environment's voters and how many failures it tolerates",
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ name: 'NAME', param: 'name', isOptional: true, complete: 'env', max: 63 }],
     examples: ['trellis env show', 'trellis env show --json'],
     answer: typed<EnvDetails>(),

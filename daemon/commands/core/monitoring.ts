@@ -22,7 +22,7 @@ import {
   integerFlag,
   maxFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
   verboseFlag,
@@ -54,7 +54,7 @@ export const monitoringCommands = section('looking', {
     summary: 'List active alerts and who acknowledged them',
     about:
       '`trellis findings` groups alerts by cause and shows them with everything else that needs attention.',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis alert ls', 'trellis alert ls --json'],
     answer: typed<readonly AlertRow[]>(),
     view: alertList,
@@ -79,7 +79,7 @@ export const monitoringCommands = section('looking', {
     summary: 'Compare the cluster with its desired state',
     about:
       'Exits with code 1 if anything is wrong: missing instances, dead hosts, conflicts, configuration problems, exclusive services without a lease holder, or unacknowledged alerts other than a plain reboot.',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       booleanFlag('all', 'Also list healthy items', { short: 'a', isOptional: true }),
       booleanFlag(
@@ -98,7 +98,7 @@ export const monitoringCommands = section('looking', {
     about:
       'Hosts are grouped into lanes by network, and services by role. Use -o with a .svg or .pdf file to write a diagram. With more than 60 hosts, or more than 60 services and storage objects, each lane is collapsed to ' +
       'counts. A PDF always shows everything.',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       stringFlag('output', 'FILE', 'Write the diagram to FILE (.svg or .pdf)', {
         short: 'o',
@@ -155,7 +155,7 @@ export const monitoringCommands = section('looking', {
     about:
       'Findings are grouped by cause, most urgent first: an unreachable host is one finding, however many services ran on it. Exits with code 1 if any finding is ' +
       'unacknowledged. Run `trellis alert ack ID` to acknowledge one.',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis findings', 'trellis findings --json'],
     answer: typed<readonly Finding[]>(),
     view: findingsTable,
@@ -163,7 +163,7 @@ export const monitoringCommands = section('looking', {
   }),
   info: command({
     summary: 'Show information about this host and its cluster',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis info'],
     otherEnv: 'refuse',
     answer: typed<InfoAnswer>(),
@@ -173,7 +173,7 @@ export const monitoringCommands = section('looking', {
     summary: 'Check that this host meets the requirements of Trellis',
     about:
       'Exits with code 1 if a check fails. Warnings do not affect the exit code. If no daemon is running, checks the requirements for starting one.',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       onHost,
       stringFlag(
@@ -197,7 +197,7 @@ export const monitoringCommands = section('looking', {
     summary: 'Show cluster events, oldest first',
     about:
       'Shows at most the last 64 events of each host; `trellis logs --source event` has older ones. Give times in UTC (14:02:11, 2026-12-20T14:02:11Z) or relative to now (5m).',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       followFlag('Stream new events until interrupted'),
       { ...maxFlag, summary: 'Number of past events to show (default: 50)', min: 0 },
@@ -221,7 +221,7 @@ export const monitoringCommands = section('looking', {
     summary: 'Stream changes to services, hosts, leases and conflicts',
     about:
       'With --json, the first line contains the full current state and each further line contains one change. The web UI uses the same stream.',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       stringsFlag('topics', 'T', `Stream only these topics: ${liveTopics.join(', ')}`, {
         choices: liveTopics,
@@ -247,7 +247,7 @@ export const monitoringCommands = section('looking', {
   }),
   audit: command({
     summary: 'Show the audit log of commands run on a host',
-    ...reads,
+    ...readOnlyAccess,
     flags: [
       onHost,
       maxFlag,
@@ -264,18 +264,18 @@ export const monitoringCommands = section('looking', {
   }),
   'audit seen': command({
     summary: 'Show the audit log hashes that this host has recorded for another host',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ name: 'NODE', param: 'node', pattern: [/^[0-9a-f]{64}$/] }],
     answer: typed<readonly SeenHead[]>(),
   }),
   moment: command({
     summary: 'List events, changes and container exits around a point in time, oldest first',
-    ...reads,
+    ...readOnlyAccess,
     answer: typed<MomentAnswer>(),
   }),
   'instance ends': command({
     summary: 'List the container exits on this host within a time range',
-    ...reads,
+    ...readOnlyAccess,
     withoutEnv: true,
     answer: typed<readonly MomentRow[]>(),
   }),

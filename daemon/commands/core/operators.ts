@@ -2,7 +2,7 @@
 import { passphraseFile } from './cluster.ts';
 import {
   booleanFlag,
-  changes,
+  editsConfiguration,
   confirmDryRun,
   dryRunFlag,
   durationFlag,
@@ -10,7 +10,7 @@ import {
   localFileFlag,
   mutation,
   projectsFlag,
-  reads,
+  readOnlyAccess,
   stringFlag,
   stringsFlag,
   waitFlags,
@@ -68,7 +68,7 @@ export const operatorCommands = section('cluster', {
   }),
   'display ls': command({
     summary: 'List the wall displays served by this host',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis display ls'],
     otherEnv: 'refuse',
     answer: typed<readonly DisplayRow[]>(),
@@ -85,7 +85,7 @@ export const operatorCommands = section('cluster', {
   }),
   'operator ls': command({
     summary: 'List operators, their permissions and pending enrollment codes',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis operator ls'],
     answer: typed<readonly OperatorRow[]>(),
     view: operatorTable,
@@ -154,7 +154,7 @@ export const operatorCommands = section('cluster', {
   }),
   'operator revert': command({
     summary: "Revert an operator's changes, except those that someone has modified since",
-    ...changes,
+    ...editsConfiguration,
     positionals: [name],
     flags: [
       durationFlag('since', 'TIME', 'Revert only changes made within this period (default: all)', {
@@ -185,7 +185,7 @@ export const operatorCommands = section('cluster', {
   }),
   'operator logins': command({
     summary: 'List operator logins on all hosts',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis operator logins'],
     answer: typed<LoginsAnswer>(),
     view: loginTable,

@@ -9,7 +9,7 @@ import { command, section, typed } from '../command.ts';
 import {
   booleanFlag,
   integerFlag,
-  changes,
+  editsConfiguration,
   confirmDryRun,
   dryRunFlag,
   editFlags,
@@ -20,14 +20,14 @@ import {
   labelFlags,
   maxFlag,
   nowFlag,
-  reads,
+  readOnlyAccess,
   serviceTimeoutFlag,
   stringFlag,
   verboseFlag,
   waitFlag,
   watchFlag,
 } from '../flags.ts';
-import { edited } from '../views/edits.ts';
+import { editView } from '../views/edits.ts';
 import {
   instanceList,
   projectLs,
@@ -79,7 +79,7 @@ const changeFlags = [{ ...noPlanFlag, only: 'api' }, dryRunFlag, ...waitForServi
 const versionId = { min: 4, max: 64, pattern: [/^[0-9a-f]+$/] } as const;
 const imageList = { kind: 'strings', max: 512, countMax: 1_000 } as const;
 
-const serviceChange = { ...changes, flags: changeFlags, view: serviceChanged } as const;
+const serviceChange = { ...editsConfiguration, flags: changeFlags, view: serviceChanged } as const;
 
 export const serviceCommands = section('services', {
   ps: command({
@@ -87,7 +87,7 @@ export const serviceCommands = section('services', {
     summary: 'List instances and their status',
     about:
       'The PORTS column shows only the first few host ports. Run `trellis service show SERVICE` to see all ports, including container ports and those on the service address.',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ ...anyServiceArg, isOptional: true }],
     flags: [
       onlyHostFlag,
@@ -101,7 +101,7 @@ export const serviceCommands = section('services', {
   }),
   'service ls': command({
     summary: 'List services with their desired and running instance counts',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis service ls'],
     answer: typed<readonly ServiceRow[]>(),
     view: serviceLs,
@@ -110,7 +110,7 @@ export const serviceCommands = section('services', {
     summary: "Show a service's resource usage and availability",
     about:
       'Without --since, shows the last hour of each instance. Usage is not available if the daemon itself runs in a container.',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [serviceArg],
     flags: [historyFlag],
     examples: ['trellis service load site', 'trellis service load site --since 7d'],
@@ -119,7 +119,7 @@ export const serviceCommands = section('services', {
   }),
   'service show': command({
     summary: "Show a service's configuration, addresses and instances",
-    ...reads,
+    ...readOnlyAccess,
     positionals: [serviceArg],
     examples: ['trellis service show site'],
     answer: typed<ServiceDetails>(),
@@ -129,7 +129,7 @@ export const serviceCommands = section('services', {
     summary: 'Set the number of instances of a service',
     about:
       'COUNT is a number (N) or a range (MIN-MAX). It is the total across all hosts of the role, or the number per host with --per-host. A Compose service without data is spread across the hosts, as with `deploy.replicas`.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [serviceArg, { name: 'COUNT', param: 'count' }],
     flags: [
       booleanFlag('per-host', 'Treat COUNT as the number of instances per host'),
@@ -162,17 +162,17 @@ export const serviceCommands = section('services', {
     summary: 'Remove a service that was created by a command, not by a file',
     about:
       'Use this for services such as those created by `trellis site add --image`. If a file defines the service, delete it from the file and run `trellis apply --prune`.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [serviceArg],
     flags: [...editFlags, ...labelFlags],
     examples: ['trellis service rm shop'],
     answer: typed<EditAnswer>(),
-    view: edited,
+    view: editView,
     confirm: confirmDryRun,
   }),
   'service restart': command({
     summary: 'Recreate the instances of a service one at a time',
-    ...changes,
+    ...editsConfiguration,
     positionals: [serviceArg],
     flags: [...changeFlags, nowFlag],
     examples: ['trellis service restart site --wait', 'trellis service restart site --now'],
@@ -184,7 +184,7 @@ export const serviceCommands = section('services', {
     about:
       "Other settings are not changed. The next `trellis apply` of the service's file reports the difference. With only --now, a rollout that is " +
       'in progress replaces its remaining instances at once.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [serviceArg],
     flags: [
       stringFlag(
@@ -220,7 +220,7 @@ export const serviceCommands = section('services', {
     call: 'service/progress',
     summary: 'Show the progress of rollouts for each instance',
     about: "With SERVICE, shows that service's most recent rollout, even if it has finished.",
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ ...serviceArg, isOptional: true }],
     examples: ['trellis service rollout', 'trellis service rollout site'],
     answer: typed<readonly ChangeAnswer[]>(),
@@ -231,7 +231,7 @@ export const serviceCommands = section('services', {
     about:
       'The cluster keeps the previous version and its image, so you do not need to specify one. Without SERVICE, all services in the most recent change are rolled back. The number of ' +
       'instances is not changed. Running the command again undoes the rollback.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [{ ...serviceArg, isOptional: true }],
     flags: [...savedChangeFlags, nowFlag],
     examples: [
@@ -246,14 +246,14 @@ export const serviceCommands = section('services', {
   }),
   'project ls': command({
     summary: 'List projects with their hosts and services',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis project ls'],
     answer: typed<readonly ProjectRow[]>(),
     view: projectLs,
   }),
   'project show': command({
     summary: 'Show the state of a project, and whether it survives the loss of a host',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ name: 'PROJECT', param: 'project', complete: 'project', max: 4_096 }],
     examples: ['trellis project show shop'],
     answer: typed<ProjectDetails>(),
@@ -300,7 +300,7 @@ export const serviceCommands = section('services', {
   }),
   'project versions': command({
     summary: 'List the versions of a project, or show what one of them changed',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [
       projectArg,
       { name: 'VERSION', param: 'version', isOptional: true, ...versionId },
@@ -314,7 +314,7 @@ export const serviceCommands = section('services', {
     summary: 'Return a project to an earlier version',
     about:
       'Restores the services of that version with their images, files and secrets, and removes services that were added later. Storage settings, backup schedules and domains are kept, and so is the data without --with-data.',
-    ...changes,
+    ...editsConfiguration,
     positionals: [projectArg],
     flags: [
       integerFlag(
@@ -350,7 +350,7 @@ export const serviceCommands = section('services', {
   }),
   'project ground': command({
     summary: 'Show the roles, hosts and existing data that are available to a project',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ name: 'PROJECT', param: 'project', isName: true }],
     flags: [
       {

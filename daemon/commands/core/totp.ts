@@ -1,14 +1,14 @@
 /** Commands for the second factor of logins over HTTPS. */
 import type { TotpEnabled, TotpSetup, TotpStatus } from '../../answers/operator.ts';
 import { command, section, typed } from '../command.ts';
-import { mutation, reads, stringFlag } from '../flags.ts';
+import { mutation, readOnlyAccess, stringFlag } from '../flags.ts';
 import { totpStatus } from '../views/operators.ts';
 import { codeFlag, passphraseFile } from './cluster.ts';
 
 export const totpCommands = section('cluster', {
   'totp status': command({
     summary: 'Show who has a second factor, and who needs one',
-    ...reads,
+    ...readOnlyAccess,
     examples: ['trellis totp status'],
     answer: typed<TotpStatus>(),
     view: totpStatus,

@@ -3,7 +3,7 @@ import type { EditAnswer } from '../../answers/edit.ts';
 import { editedText } from './parts.ts';
 import type { ViewContext } from '../terminal.ts';
 
-export function edited(data: EditAnswer, { style }: ViewContext): string {
+export function editView(data: EditAnswer, { style }: ViewContext): string {
   return editedText(data, style);
 }
 

@@ -1,7 +1,7 @@
 /** Formats the output of `history` and `history undo`. */
 import type { HistoryRow, UndoAnswer, ValueChange } from '../../answers/history.ts';
 import { formatAction, fieldName, inFileSyntax, formatKeptField } from './format-change.ts';
-import { table, value, when } from '../layout.ts';
+import { formatTable, value, when } from '../layout.ts';
 import { editedText, planLines, summaryLines } from './parts.ts';
 import { count } from '../../../crdt/listed.ts';
 import type { Style, ViewContext } from '../terminal.ts';
@@ -9,7 +9,7 @@ import type { Style, ViewContext } from '../terminal.ts';
 export function historyList(rows: readonly HistoryRow[], { style, params }: ViewContext): string {
   if (rows.length === 0) return 'no changes';
   if (params['values'] === true) return rows.map((row) => valuesText(row, style)).join('\n');
-  return table(
+  return formatTable(
     ['TIME', 'OPERATOR', 'EDIT', 'SCOPE', 'DESCRIPTION'],
     rows.map((row) => [when(row.at), row.operator, shortHash(row), row.doc, row.message]),
     style,

@@ -8,7 +8,7 @@ import type {
   LeftWork,
   RoleRow,
 } from '../../answers/host.ts';
-import { ago, pairs, size, state, listView } from '../layout.ts';
+import { formatElapsed, pairs, size, formatState, listView } from '../layout.ts';
 import { editedText, instanceTable } from './parts.ts';
 import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import type { Style, ViewContext } from '../terminal.ts';
@@ -19,7 +19,7 @@ export const hostTable = listView<HostRow>('', (row, style) => ({
   ROLES: row.roles.join(','),
   ADDRESS: row.addresses[0] ?? '',
   VERSION: row.version ?? '',
-  'LAST SEEN': row.isSelf ? 'this host' : ago(row.lastSeenMs),
+  'LAST SEEN': row.isSelf ? 'this host' : formatElapsed(row.lastSeenMs),
   META: metaText(row.meta),
 }));
 
@@ -40,7 +40,7 @@ export function hostDetails(host: HostDetails, { style }: ViewContext): string {
       ['addresses', host.addresses.join(', ')],
       ['version', host.version ?? ''],
       ['engine', host.engine ?? ''],
-      ['last seen', host.isSelf ? 'this host' : ago(host.lastSeenMs)],
+      ['last seen', host.isSelf ? 'this host' : formatElapsed(host.lastSeenMs)],
       ['system', systemText(inventory)],
       ['cpu', [inventory.cpu?.count, inventory.cpu?.model].filter(Boolean).join(' x ')],
       [
@@ -119,7 +119,7 @@ function hostState(row: HostRow, style: Style): string {
   const notes = (row.notes ?? []).map(({ label }) => style.warn(` (${label})`)).join('');
   const spare = row.spare && notes === '' ? style.dim(' (spare)') : '';
   const witness = row.isWitness ? style.dim(' (witness)') : '';
-  return `${state(row.state, style)}${spare}${witness}${notes}${engine}`;
+  return `${formatState(row.state, style)}${spare}${witness}${notes}${engine}`;
 }
 
 function hostCount(row: RoleRow, style: Style): string {

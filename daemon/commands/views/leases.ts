@@ -9,7 +9,7 @@ import type {
   ParkAnswer,
 } from '../../answers/lease.ts';
 import type { EnvDetails, EnvRow } from '../../answers/env.ts';
-import { ago, pairs, state, table, when, listView } from '../layout.ts';
+import { formatElapsed, pairs, formatState, formatTable, when, listView } from '../layout.ts';
 import { count } from '../../../crdt/listed.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 
@@ -28,7 +28,7 @@ const leaseList = listView<LeaseRow>('no leases', (row, style) => ({
   LEASE: row.title,
   HOLDER: row.holder ?? style.bad('none'),
   EPOCH: row.epoch === 0 ? '' : String(row.epoch),
-  STATE: state(row.state, style),
+  STATE: formatState(row.state, style),
   'TIME LEFT': formatTimeLeft(row.expiresInMs),
   CANDIDATES: row.candidates
     .filter((name) => row.ineligible?.some(({ host }) => host === name) !== true)
@@ -142,7 +142,7 @@ function headRows(data: LeaseDetails, style: Style): [string, string][] {
 function holderText(data: LeaseDetails, style: Style): string {
   if (data.holder === null) return style.bad('none');
   const since = data.since === null ? '' : ` since ${when(data.since)}`;
-  return `${data.holder}, ${state(data.state, style)}, epoch ${data.epoch}${since}`;
+  return `${data.holder}, ${formatState(data.state, style)}, epoch ${data.epoch}${since}`;
 }
 
 function profileText(data: LeaseDetails, timing: NonNullable<LeaseDetails['timing']>): string {
@@ -183,7 +183,7 @@ function quorumText(quorum: QuorumAnswer, style: Style): string {
       : voter.isReachable
         ? style.good('reachable')
         : style.bad('unreachable'),
-    voter.lastHeardMs === null ? '' : ago(voter.lastHeardMs),
+    voter.lastHeardMs === null ? '' : formatElapsed(voter.lastHeardMs),
   ]);
   const chain =
     quorum.n === null ? [] : [`voter set ${quorum.n}, generation ${quorum.generation ?? 0}`];
@@ -192,7 +192,9 @@ function quorumText(quorum: QuorumAnswer, style: Style): string {
       ? style.bad('no quorum: leases cannot move to another host')
       : `quorum tolerates ${count(quorum.survives, 'more host failure')}`;
   return [
-    ...(rows.length === 0 ? [] : [table(['VOTER', 'STATUS', 'LAST SEEN'], rows, style).trimEnd()]),
+    ...(rows.length === 0
+      ? []
+      : [formatTable(['VOTER', 'STATUS', 'LAST SEEN'], rows, style).trimEnd()]),
     // While another failure is tolerated, `ifOneMoreGoes` already says so.
     ...(quorum.survives > 0 ? chain : [[...chain, more].join('; ')]),
     quorum.ifOneMoreGoes,

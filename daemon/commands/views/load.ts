@@ -5,7 +5,7 @@ import type {
   ServiceLoadAnswer,
   UsageHistory,
 } from '../../answers/load.ts';
-import { size, table } from '../layout.ts';
+import { size, formatTable } from '../layout.ts';
 import { availabilityPeriods, availabilityText, usageRows, lastOf } from '../../answers/usage.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 
@@ -23,7 +23,7 @@ export function hostLoad(data: HostLoadAnswer, { style }: ViewContext): string {
     `${percent(lastOf(series), all)} of ${format(all)}`,
     `peak ${percent(peakOf(series), all)}`,
   ];
-  return table(
+  return formatTable(
     [data.host, 'LAST HOUR', 'NOW', ''],
     [
       row('cpu', data.cores, total.cores, String),
@@ -50,7 +50,7 @@ export function serviceLoad(
     ['', '', 'memory', bars(memoryBytes, stepMs), formatCurrentAndPeak(memoryBytes, size)],
   ]);
   const head = ['INSTANCE', 'HOST', '', 'LAST HOUR', 'NOW, PEAK'];
-  const text = table(head, rows, style) || `no usage data for ${service} yet\n`;
+  const text = formatTable(head, rows, style) || `no usage data for ${service} yet\n`;
   return text + unheard.map(({ host, reason }) => `${style.warn(`${host} ${reason}`)}\n`).join('');
 }
 
@@ -67,7 +67,7 @@ function historyText(name: string, history: UsageHistory, style: Style): string 
   ]);
   const head = [name, `SINCE ${history.start.slice(0, 16).replace('T', ' ')} UTC`, 'MEAN', 'PEAK'];
   return [
-    table(head, [...rows, ['up', uptime, '', '']], style),
+    formatTable(head, [...rows, ['up', uptime, '', '']], style),
     `availability: ${availabilityText(history)}`,
     ...(rows.length === 0
       ? ['no usage is recorded for this period; hosts write a record every five minutes']

@@ -1,6 +1,6 @@
 /** Formats the cluster map as text: a table of hosts by group, and a table of the services and storage on them. */
 import type { MapAnswer, MapBox, MapRelation, MapTone } from '../../answers/map.ts';
-import { table, when } from '../layout.ts';
+import { formatTable, when } from '../layout.ts';
 import { count } from '../../../crdt/listed.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 
@@ -30,7 +30,11 @@ function hostTable(map: MapAnswer, style: Style): string {
     (box.roles ?? []).join(','),
     box.kind === 'hosts' ? box.facts.flat().join('') : linked(map, box, 'runs'),
   ]);
-  return table(['LANE', 'HOST', 'STATE', 'ADDRESS', 'ROLES', 'RUNS'], oncePerLane(rows), style);
+  return formatTable(
+    ['LANE', 'HOST', 'STATE', 'ADDRESS', 'ROLES', 'RUNS'],
+    oncePerLane(rows),
+    style,
+  );
 }
 
 function serviceTable(map: MapAnswer, style: Style): string {
@@ -41,7 +45,11 @@ function serviceTable(map: MapAnswer, style: Style): string {
     linked(map, box, 'next'),
     box.kind === 'services' ? box.facts.flat().join('') : linked(map, box, 'uses'),
   ]);
-  return table(['LANE', 'SERVICE', 'STATE', 'HOSTS', 'FAILOVER', 'USES'], oncePerLane(rows), style);
+  return formatTable(
+    ['LANE', 'SERVICE', 'STATE', 'HOSTS', 'FAILOVER', 'USES'],
+    oncePerLane(rows),
+    style,
+  );
 }
 
 /**

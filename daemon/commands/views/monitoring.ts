@@ -3,7 +3,15 @@ import { sentenceOf, type Finding } from '../../answers/finding.ts';
 import type { StatusAnswer, AlertRow } from '../../answers/overview.ts';
 import type { AuditRow, StrangerRow } from '../../answers/cluster.ts';
 import { serviceTotals, hasWarning } from '../../answers/health-classes.ts';
-import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
+import {
+  formatElapsed,
+  pairs,
+  formatState,
+  formatTable,
+  when,
+  listView,
+  value,
+} from '../layout.ts';
 import { serviceTable } from './services.ts';
 import { count, firstOf, listed, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../answers/finding-kinds.ts';
@@ -25,8 +33,8 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
   const lines = [headline(data, style)];
   if (shown.length > 0) lines.push('', serviceTable(shown, { style, params }).trimEnd());
   if (params['all'] === true && data.hosts.length > 0) {
-    const rows = data.hosts.map((host) => [host.name, state(host.state, style)]);
-    lines.push('', table(['HOST', 'STATE'], rows, style).trimEnd());
+    const rows = data.hosts.map((host) => [host.name, formatState(host.state, style)]);
+    lines.push('', formatTable(['HOST', 'STATE'], rows, style).trimEnd());
   }
   if (params['redundancy'] === true) lines.push('', redundancyTable(data, style));
   const { findings = [], differences } = data;
@@ -156,7 +164,8 @@ export function auditReport(
 function findingText(row: Finding, style: Style): string {
   const { severity, since, todo, acknowledged } = row;
   const text = row.outage ?? (isInformational(row) ? row.text : sentenceOf(row));
-  const age = since === null ? '' : ` (for ${ago(Math.max(0, Date.now() - Date.parse(since)))})`;
+  const age =
+    since === null ? '' : ` (for ${formatElapsed(Math.max(0, Date.now() - Date.parse(since)))})`;
   if (acknowledged !== null)
     return style.dim(`${text}${age}\n  acknowledged by ${acknowledged.operator ?? 'an operator'}`);
   const hasAlert =
@@ -200,7 +209,7 @@ function redundancyTable(data: StatusAnswer, style: Style): string {
     row.limit,
   ]);
   const head = ['SERVICE', 'HOLDER', 'TOLERATES', 'LIMITED BY'];
-  return table(head, lines, style).trimEnd() || 'no exclusive services';
+  return formatTable(head, lines, style).trimEnd() || 'no exclusive services';
 }
 
 function headline(data: StatusAnswer, style: Style): string {
@@ -252,7 +261,7 @@ export function doctorReport(
   const problems = checks.filter(({ result }) => result !== 'ok');
   const lines = (isVerbose ? checks : problems).flatMap(({ name, result, detail, todo }) => {
     const label = isVerbose ? name : (labels.get(name) ?? name);
-    const line = `${state(result, style)}${' '.repeat(6 - result.length)}${style.bold(label)}  ${detail}`;
+    const line = `${formatState(result, style)}${' '.repeat(6 - result.length)}${style.bold(label)}  ${detail}`;
     return todo === '' ? line : [line, `      ${todo}`];
   });
   const passed = problems.length === 0 ? 'all' : `${checks.length - problems.length} of`;

@@ -17,7 +17,7 @@ import type {
   RecoverAnswer,
 } from '../../answers/cluster.ts';
 import { loginLinkLines } from './format-login-link.ts';
-import { table, when, listView, recordTable } from '../layout.ts';
+import { formatTable, when, listView, recordTable } from '../layout.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 
@@ -38,7 +38,7 @@ export function loginTable({ logins, unheard }: LoginsAnswer, { style }: ViewCon
       ? when(row.until)
       : `${when(row.until)}, unless already revoked (not checked with its host)`,
   ]);
-  const lines = table(['ID', 'OPERATOR', 'HOST', 'EXPIRES'], rows, style).trimEnd();
+  const lines = formatTable(['ID', 'OPERATOR', 'HOST', 'EXPIRES'], rows, style).trimEnd();
   if (unheard.length === 0) return lines || 'no operators are logged in';
   const isHereOnly = unheard.every(wasNotAsked);
   const missing = isHereOnly
@@ -176,5 +176,5 @@ export function totpStatus({ required, operators }: TotpStatus, { style }: ViewC
         : 'off',
   ]);
   const who = { off: 'nobody', admins: 'admins', all: 'all operators' }[required];
-  return `${table(['OPERATOR', 'SECOND FACTOR'], rows, style)}required for ${who}`;
+  return `${formatTable(['OPERATOR', 'SECOND FACTOR'], rows, style)}required for ${who}`;
 }

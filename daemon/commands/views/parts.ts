@@ -13,7 +13,7 @@ import {
   formatUnusedFiles,
 } from './format-notes.ts';
 import { formatStep } from './format-steps.ts';
-import { ago, planTable, state, recordTable } from '../layout.ts';
+import { formatElapsed, planTable, formatState, recordTable } from '../layout.ts';
 import { count, andMore, firstOf } from '../../../crdt/listed.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import type { Style } from '../terminal.ts';
@@ -162,12 +162,12 @@ export function instanceTable(
     INSTANCE: row.instance,
     HOST: row.host,
     // Older daemons do not report the summarized status in `condition`, so fall back to the instance's raw state.
-    STATE: state((row.condition as string | undefined) ?? row.state, style),
-    HEALTH: row.health === 'none' ? '' : state(row.health, style),
+    STATE: formatState((row.condition as string | undefined) ?? row.state, style),
+    HEALTH: row.health === 'none' ? '' : formatState(row.health, style),
     ...(hasEpochs && { EPOCH: row.epoch === null ? '' : String(row.epoch) }),
     IMAGE: shortImage(row.image),
     PORTS: shortPorts(row.ports),
-    AGE: row.since === null ? '' : ago(Math.max(0, Date.now() - Date.parse(row.since))),
+    AGE: row.since === null ? '' : formatElapsed(Math.max(0, Date.now() - Date.parse(row.since))),
     ...(standbys.size > 0 && { STANDBY: standbyHosts(row) }),
     '': statusReason(row),
   }));

@@ -4,7 +4,7 @@ import type { ChangeAnswer } from '../../answers/rollout.ts';
 import type { ImageRow, VolumeRow } from '../../answers/image.ts';
 import type { InstanceRow, ServiceDetails, ServiceRow } from '../../answers/service.ts';
 import type { ProjectRow, ProjectDetails } from '../../answers/project.ts';
-import { ago, pairs, size, state, table, listView } from '../layout.ts';
+import { formatElapsed, pairs, size, formatState, formatTable, listView } from '../layout.ts';
 import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
 import { isServiceHealthy } from '../../answers/health-classes.ts';
@@ -64,7 +64,7 @@ export function serviceShow(data: ServiceDetails, { style }: ViewContext): strin
       ['image', data.image],
       ['address', data.address],
       ['source', data.source],
-      ['state', state(data.condition, style)],
+      ['state', formatState(data.condition, style)],
       ['reason', data.cause ?? ''],
       ['next step', data.condition === 'waiting-secrets' ? (data.todo ?? '') : ''],
       ...(data.job === undefined ? [] : jobPairs(data.job, style)),
@@ -132,7 +132,7 @@ export function serviceLs(rows: readonly ServiceRow[], context: ViewContext): st
 export const serviceTable = listView<ServiceRow>('no services', (row, style) => ({
   SERVICE: row.name,
   ROLE: row.role,
-  STATE: state(row.condition, style),
+  STATE: formatState(row.condition, style),
   INSTANCES: counts(row, style),
   HEALTHY: String(row.healthy),
   IMAGE: row.image,
@@ -141,7 +141,8 @@ export const serviceTable = listView<ServiceRow>('no services', (row, style) => 
 /** Summarizes a rollout, such as 'image demo/site:1 → :2, 5 min ago; roll back with `trellis service rollback site`'. */
 function changedText(change: ChangeAnswer): string {
   const { what, since, back } = change;
-  const when = since === null ? '' : `, ${ago(Math.max(0, Date.now() - Date.parse(since)))} ago`;
+  const when =
+    since === null ? '' : `, ${formatElapsed(Math.max(0, Date.now() - Date.parse(since)))} ago`;
   const hint = back === null || change.state === 'back' ? '' : `; roll back with \`${back}\``;
   return `${what === '' ? 'same configuration as before' : what}${when}${hint}`;
 }
@@ -155,12 +156,12 @@ function progressText(change: ChangeAnswer, style: Style): string {
     version ?? '',
     isBack && slot === 'there' && version === change.from
       ? style.warn('rolled back')
-      : state(slot, style),
+      : formatState(slot, style),
     why ?? '',
   ]);
   return [
     `${style.bold(service)}  ${change.what === '' ? '' : 'changed: '}${changedText(change)}`,
-    table(['INSTANCE', 'HOST', 'VERSION', 'STATE', ''], rows, style).trimEnd(),
+    formatTable(['INSTANCE', 'HOST', 'VERSION', 'STATE', ''], rows, style).trimEnd(),
     ...(cause === null ? [] : [cause]),
     ...(todo === null ? [] : [todo]),
     ...(turnsFrom === null ? [] : [style.dim(`${turnsFrom} coordinates the rollout`)]),
@@ -172,7 +173,7 @@ function conditionsText(services: ProjectRow['services'], style: Style): string 
   const words = [...new Set(services.map(({ condition }) => condition))];
   const many = (word: string) => services.filter(({ condition }) => condition === word).length;
   return words
-    .map((word) => `${words.length === 1 ? '' : `${many(word)} `}${state(word, style)}`)
+    .map((word) => `${words.length === 1 ? '' : `${many(word)} `}${formatState(word, style)}`)
     .join(', ');
 }
 

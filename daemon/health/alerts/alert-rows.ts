@@ -4,7 +4,7 @@ import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { onHost, resolvedAlertIds } from './find-alerts.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { watchedServices, type ServiceProblem } from './service-problems.ts';
 import type { AlertRow } from '../../answers/overview.ts';
 import {
@@ -105,12 +105,12 @@ function rowOf(node: NodeApi, reports: readonly AlertReport[]): AlertRow {
     subject,
     text,
     todo,
-    since: isoOf(sinceWallMs),
+    since: isoTime(sinceWallMs),
     reportedBy: reports.map(({ host }) => host.name).toSorted(compareText),
     acknowledged:
       seen === null || seen.atWallMs < sinceWallMs
         ? null
-        : { at: isoOf(seen.atWallMs), operator: seen.operator },
+        : { at: isoTime(seen.atWallMs), operator: seen.operator },
   };
 }
 

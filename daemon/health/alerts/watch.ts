@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import {
-  keyOf,
+  objectKey,
   problemOf,
   type Problem,
   type Symptom,
@@ -235,7 +235,7 @@ function slowProblems(world: LeaseWorld): readonly Problem[] {
   const held = world.subjects.filter(({ name }) => holderOf(world, name)?.host === host.id);
   const stalled = (object: ObjectRef, text: string): Problem =>
     problemOf('stalled', {
-      subject: keyOf(object),
+      subject: objectKey(object),
       objects: [object],
       text: `no progress for ${slowDeadlineMs / 60_000} minutes: ${text}`,
       todo: `run \`trellis doctor --host ${host.name}\``,

@@ -3,8 +3,8 @@ import { listed } from '../../../crdt/listed.ts';
 import type { EventRow, AlertRow } from '../../answers/overview.ts';
 import { daemonDownAlertKind } from '../state/unreachable-since.ts';
 import type { Situation } from '../situation.ts';
-import { alertRefs, instanceName, ranks, type Draft } from './draft.ts';
-import { keyOf, objectRefs, type ObjectRef } from '../../base/problem.ts';
+import { alertRefs, instanceName, findingRanks, type Draft } from './draft.ts';
+import { objectKey, objectRefs, type ObjectRef } from '../../base/problem.ts';
 import { kindOfProblem } from '../../base/problem-codes/table.ts';
 
 function urgencyOf(code: string, severity: AlertRow['severity']): Pick<Draft, 'rank' | 'severity'> {
@@ -13,11 +13,11 @@ function urgencyOf(code: string, severity: AlertRow['severity']): Pick<Draft, 'r
   switch (urgency) {
     case 'undone':
     case 'down':
-      return { rank: ranks[urgency], severity: 'alarm' };
+      return { rank: findingRanks[urgency], severity: 'alarm' };
     case 'hosts':
-      return { rank: ranks.hosts };
+      return { rank: findingRanks.hosts };
     case 'graded':
-      return severity === 'alarm' ? { rank: ranks.hosts, severity } : {};
+      return severity === 'alarm' ? { rank: findingRanks.hosts, severity } : {};
   }
 }
 
@@ -27,7 +27,7 @@ function urgencyOf(code: string, severity: AlertRow['severity']): Pick<Draft, 'r
  */
 export function alertFindings(seen: Situation, reported: ReadonlySet<string>): Draft[] {
   return seen.alerts
-    .filter(({ id }) => !reported.has(keyOf({ kind: 'alert', name: id })))
+    .filter(({ id }) => !reported.has(objectKey({ kind: 'alert', name: id })))
     .map((alert) => {
       const { id, kind, text, todo } = alert;
       const objects = seen.alertObjects.get(id) ?? [];
@@ -48,7 +48,7 @@ export function alertFindings(seen: Situation, reported: ReadonlySet<string>): D
 }
 
 function instancesOf({ extra }: Situation, objects: readonly ObjectRef[]): readonly ObjectRef[] {
-  const keys = objects.map(keyOf);
+  const keys = objects.map(objectKey);
   const own = extra.filter(
     ({ service, host }) => keys.includes(`service ${service}`) && keys.includes(`host ${host}`),
   );

@@ -9,7 +9,7 @@ import type { ObjectRef, Problem } from '../../base/problem.ts';
 import type { Situation } from '../situation.ts';
 
 /** The sort order of findings, most urgent first. */
-export const ranks = Object.freeze({
+export const findingRanks = Object.freeze({
   /** The primary data of a storage is missing. */
   lost: 0,
   /** An exclusive service runs on no host, or on two. */

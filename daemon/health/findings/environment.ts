@@ -6,13 +6,13 @@ import type { ConflictRow } from '../../answers/history.ts';
 import { fieldInFile } from '../../commands/views/format-change.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes } from './causes.ts';
-import { alertRefs, line, ranks, unknownStatusText, type Draft } from './draft.ts';
+import { alertRefs, line, findingRanks, unknownStatusText, type Draft } from './draft.ts';
 import { isShortByDeath } from './hosts.ts';
-import { keyOf, objectRefs, problemId, type Problem } from '../../base/problem.ts';
+import { objectKey, objectRefs, problemId, type Problem } from '../../base/problem.ts';
 import { votersOf, quorumAdvice } from '../state/quorum.ts';
 import { holderOf } from '../state/lease-view.ts';
 import { noteKind } from '../../answers/finding-kinds.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { failoverProblems } from '../protection/problems.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { awaitsApproval } from '../plans/waiting-steps.ts';
@@ -33,7 +33,7 @@ export function voterFindings(seen: Situation, causes: Causes): Draft[] {
       id,
       kind: 'voters',
       severity: 'alarm',
-      rank: ranks.undone,
+      rank: findingRanks.undone,
       subject: 'voters',
       objects: [
         ...objectRefs('voters', [env]),
@@ -88,7 +88,7 @@ export function conflictFindings({ conflicts }: Situation): Draft[] {
   return conflicts.map((row) => ({
     id: `conflict:${row.id}`,
     kind: 'conflict',
-    rank: ranks.conflicts,
+    rank: findingRanks.conflicts,
     subject: row.subject.replace(/^(?:service|host|role|storage) /, ''),
     objects: objectRefs('conflict', [row.id]),
     text: `${fieldInFile(row.pointer.slice(1))} has a conflict: ${authorsOf(row)} set ${row.values.length} different values concurrently`,
@@ -108,7 +108,7 @@ export function planFindings(seen: Situation, causes: Causes): Draft[] {
   const services = causes.of('plan').map(({ name }) => name);
   const waiting = `${count(steps, 'step is', 'steps are')} waiting to be applied`;
   const objects = [...objectRefs('plan', [env]), ...objectRefs('service', services)];
-  const common = { kind: 'plan', rank: ranks.plans, subject: 'plan', objects };
+  const common = { kind: 'plan', rank: findingRanks.plans, subject: 'plan', objects };
   if (awaitsApproval(seen.world.node)) {
     const text = "saved changes await a second operator's approval";
     const todo =
@@ -150,7 +150,7 @@ export function noticeFindings({ checked }: Situation): Draft[] {
       ...notice,
       id: problemId(notice),
       kind: notice.code,
-      since: notice.sinceWallMs === undefined ? null : isoOf(notice.sinceWallMs),
+      since: notice.sinceWallMs === undefined ? null : isoTime(notice.sinceWallMs),
     }));
 }
 
@@ -161,7 +161,7 @@ export function noticeFindings({ checked }: Situation): Draft[] {
 export function placeFindings({ unplaceable }: Situation, reported: ReadonlySet<string>): Draft[] {
   const services = new Set(unplaceable.map(({ service }) => service));
   return [...services]
-    .filter((name) => !reported.has(keyOf({ kind: 'service', name })))
+    .filter((name) => !reported.has(objectKey({ kind: 'service', name })))
     .map((name) => ({
       id: `no-place:${name}`,
       kind: 'service',
@@ -212,7 +212,7 @@ export function twoHostFindings({ world, env }: Situation): Draft[] {
   const [first] = exposed;
   if (first === undefined) {
     const text = `exclusive services and Compose projects survive a failure of ${other.name}, but not of ${voter.name}, which decides failovers`;
-    return [{ ...common, kind: noteKind, rank: ranks.inProgress, text, todo: addHost }];
+    return [{ ...common, kind: noteKind, rank: findingRanks.inProgress, text, todo: addHost }];
   }
   const canSwitch = first.role === null || voter.roles.includes(first.role);
   const orSwitch = canSwitch

@@ -15,7 +15,15 @@ import type { Acknowledgement } from '../alerts/alert-rows.ts';
 import type { Situation } from '../situation.ts';
 import { alertFindings, withEvents } from './alerts.ts';
 import { Causes, type UnhealthyService } from './causes.ts';
-import { instanceName, line, ranks, statement, sinceOf, type Draft, alertRefs } from './draft.ts';
+import {
+  instanceName,
+  line,
+  findingRanks,
+  statement,
+  sinceOf,
+  type Draft,
+  alertRefs,
+} from './draft.ts';
 import { hostFindings } from './hosts.ts';
 import {
   conflictFindings,
@@ -37,14 +45,14 @@ import {
   awaitedDataFindings,
 } from './services.ts';
 import { type Finding, sentenceOf } from '../../answers/finding.ts';
-import { keyOf, objectRefs } from '../../base/problem.ts';
+import { objectKey, objectRefs } from '../../base/problem.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { withEnv } from '../../commands/env-hints.ts';
 import { commands } from '../../commands/table.ts';
 import { isBefore } from '../../../crdt/environments.ts';
 import { formatCauses } from '../services/service-states.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 
 /** The maximum number of objects listed in one finding. */
 const objectsMax = 200;
@@ -79,11 +87,11 @@ function draftsOf(seen: Situation): readonly Draft[] {
     ...problemFindings(seen),
     ...privilegeFindings(seen),
   ]).map((draft) => withOutages(seen, draft));
-  const announced = new Set(named.flatMap(({ objects }) => objects.map(keyOf)));
+  const announced = new Set(named.flatMap(({ objects }) => objects.map(objectKey)));
   const alerts = alertFindings(seen, announced);
-  for (const { objects } of alerts) for (const one of objects) announced.add(keyOf(one));
+  for (const { objects } of alerts) for (const one of objects) announced.add(objectKey(one));
   const passing = inProgressFindings(seen, causes, announced);
-  for (const { objects } of passing) for (const one of objects) announced.add(keyOf(one));
+  for (const { objects } of passing) for (const one of objects) announced.add(objectKey(one));
   return [
     ...named,
     ...alerts,
@@ -100,7 +108,7 @@ function removedFinding({ self, env }: Situation, { details }: ClusterError): Dr
     id: `removed:${env}`,
     kind: 'removed',
     severity: 'alarm',
-    rank: ranks.undone,
+    rank: findingRanks.undone,
     subject: self,
     objects: objectRefs('host', [self]),
     text: `this host was removed from the cluster: ${String(details['reason'])}`,
@@ -130,7 +138,7 @@ function inProgressFindings(
   const hosts = seen.hosts.filter(
     ({ name, state }) => !['ready', 'drained'].includes(state) && !announced.has(`host ${name}`),
   );
-  const copying = seen.background.filter((work) => !announced.has(keyOf(work)));
+  const copying = seen.background.filter((work) => !announced.has(objectKey(work)));
   const objects = [
     ...objectRefs('service', services),
     ...objectRefs('instance', extra),
@@ -142,7 +150,7 @@ function inProgressFindings(
     {
       id: `${inProgressKind}:${seen.env}`,
       kind: inProgressKind,
-      rank: ranks.inProgress,
+      rank: findingRanks.inProgress,
       subject: 'in progress',
       objects,
       text: line(
@@ -180,7 +188,15 @@ function inProgressFindings(
  * unchanged.
  */
 function withAcknowledgement(seen: Situation, draft: Draft): Finding {
-  const { id, kind, subject, todo, rank = ranks.warnings, alerts = [], isMore = false } = draft;
+  const {
+    id,
+    kind,
+    subject,
+    todo,
+    rank = findingRanks.warnings,
+    alerts = [],
+    isMore = false,
+  } = draft;
   const { down = [], outage = '' } = draft;
   const shown: Omit<Finding, 'acknowledged'> = {
     id,
@@ -204,7 +220,7 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
     own !== null &&
     (Number.isFinite(newestMs) ? own.atWallMs >= newestMs : isSameFinding(own, shown));
   if (isSeen)
-    return { ...shown, acknowledged: { at: isoOf(own.atWallMs), operator: own.operator } };
+    return { ...shown, acknowledged: { at: isoTime(own.atWallMs), operator: own.operator } };
   const [last] = alerts
     .flatMap(({ acknowledged }) => acknowledged ?? [])
     .toSorted((a, b) => compareText(b.at, a.at));
@@ -233,7 +249,7 @@ export function textHash({ text }: Pick<Finding, 'text'>): number {
  */
 export function fingerprintOf({ severity, objects, text }: Omit<Finding, 'acknowledged'>): number {
   const numbers = (text.match(/\d+/g) ?? []).toSorted();
-  return hash32(JSON.stringify([severity, objects.map(keyOf).toSorted(), numbers]));
+  return hash32(JSON.stringify([severity, objects.map(objectKey).toSorted(), numbers]));
 }
 
 function isSameFinding(
@@ -251,7 +267,7 @@ const aboutCause: ReadonlySet<string> = new Set(['storage', 'voters', 'alert', '
 
 /** Adds to a finding what users notice: which of its services are down. */
 function withOutages({ services, alerts, world }: Situation, draft: Draft): Draft {
-  const keys = new Set(draft.objects.map(keyOf));
+  const keys = new Set(draft.objects.map(objectKey));
   const own = services.filter(({ row }) => keys.has(`service ${row.name}`));
   const raised = alerts.filter(
     ({ kind, subject }) => kind === serviceAlertKind && keys.has(`service ${subject}`),

@@ -8,7 +8,7 @@ import { hostRemovalAdvice } from '../state/quorum.ts';
 import {
   alertRefs,
   line,
-  ranks,
+  findingRanks,
   unknownStatusText,
   sinceOf,
   statement,
@@ -80,7 +80,11 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     id,
     kind: 'host',
     severity: still.length > 0 ? 'alarm' : 'warn',
-    rank: isExclusive ? ranks.undone : still.length > 0 ? ranks.down : ranks.hosts,
+    rank: isExclusive
+      ? findingRanks.undone
+      : still.length > 0
+        ? findingRanks.down
+        : findingRanks.hosts,
     subject: name,
     objects: [
       ...objectRefs('host', [name]),
@@ -174,7 +178,7 @@ function engineFinding(
     id,
     kind: 'host',
     severity: 'alarm',
-    rank: ranks.hosts,
+    rank: findingRanks.hosts,
     subject: name,
     objects: [...objectRefs('host', [name]), ...objectRefs('service', names), ...alertRefs(alerts)],
     text: line(

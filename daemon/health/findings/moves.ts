@@ -2,7 +2,7 @@
  * Findings for instances that cannot move to their planned host, and for hosts whose instances reserve more resources
  * than the host has.
  */
-import { instanceName, line, ranks, type Draft } from './draft.ts';
+import { instanceName, line, findingRanks, type Draft } from './draft.ts';
 import {
   formatRemaining,
   todosOf,
@@ -22,7 +22,7 @@ export function moveFindings({ moves, drained, overbooked }: Situation): readonl
     ...drained.flatMap(drainFinding),
     ...own.map(moveFinding),
     ...overbooked.map(({ host: { name }, text }) => ({
-      rank: ranks.plans,
+      rank: findingRanks.plans,
       id: `overbooked:${name}`,
       kind: 'host',
       subject: name,
@@ -46,7 +46,7 @@ function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
   if (todos.length === 0 && !held.some(waitsForWindow)) return [];
   return [
     {
-      rank: ranks.plans,
+      rank: findingRanks.plans,
       id: `drain:${name}`,
       kind: 'host',
       subject: name,
@@ -62,7 +62,7 @@ function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
 
 function moveFinding(move: WaitingMove): Draft {
   return {
-    rank: ranks.plans,
+    rank: findingRanks.plans,
     id: `move:${move.instance}`,
     kind: 'plan',
     subject: move.service,

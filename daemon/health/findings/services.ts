@@ -3,7 +3,7 @@ import type { ServiceRow } from '../../answers/service.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
-import { alertRefs, line, ranks, statement, type Draft } from './draft.ts';
+import { alertRefs, line, findingRanks, statement, type Draft } from './draft.ts';
 import { objectRefs } from '../../base/problem.ts';
 import { hostSpecificPaths } from '../../../crdt/compose/pinning.ts';
 import { holderOf } from '../state/lease-view.ts';
@@ -44,7 +44,7 @@ function blockedFinding(
     {
       id,
       kind: 'alert',
-      ...(isDown && { severity: 'alarm', rank: ranks.down }),
+      ...(isDown && { severity: 'alarm', rank: findingRanks.down }),
       subject: unreachable?.name ?? subject,
       objects: [
         ...(seen.alertObjects.get(id) ?? []),
@@ -97,15 +97,19 @@ function serviceFinding(
   const running = Math.min(row.running, service.lasting);
   const healthy = Math.min(row.healthy, running);
   const isDown = row.desired > 0 && healthy === 0;
-  const downRank = service.exclusive === null ? ranks.down : ranks.undone;
-  const rank = isDown ? downRank : healthy < row.desired ? ranks.short : ranks.warnings;
+  const downRank = service.exclusive === null ? findingRanks.down : findingRanks.undone;
+  const rank = isDown
+    ? downRank
+    : healthy < row.desired
+      ? findingRanks.short
+      : findingRanks.warnings;
   const isTrying = service.judged.isTrying === true;
   const counts = countsOf({ running, healthy, desired: row.desired }, isTrying);
   const alerts = alert === null ? [] : [alert];
   return {
     id: `${serviceAlertKind}:${name}`,
     kind: 'service',
-    severity: rank === ranks.warnings ? 'warn' : 'alarm',
+    severity: rank === findingRanks.warnings ? 'warn' : 'alarm',
     rank,
     subject: name,
     objects: [...objectRefs('service', [name, ...waiting]), ...alertRefs(alerts)],
@@ -150,7 +154,7 @@ function leaseFinding(
     id: kind === 'service' ? `${serviceAlertKind}:${name}` : `${leaseAlertKind}:${title}`,
     kind: 'lease',
     severity: alerts.length > 0 ? 'alarm' : 'warn',
-    rank: ranks.undone,
+    rank: findingRanks.undone,
     subject: lead?.name ?? name,
     objects: [
       ...objectRefs('service', services),
@@ -247,7 +251,7 @@ function withoutData(
   return {
     kind: 'storage',
     severity: 'alarm',
-    rank: ranks.lost,
+    rank: findingRanks.lost,
     subject: storage,
     objects: [
       ...objectRefs('storage', [storage]),

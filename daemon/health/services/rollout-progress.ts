@@ -26,7 +26,7 @@ import {
   describeVersionChanges,
   isOtherImage,
 } from '../../plan/explain/version-diff.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import type { ChangeAnswer, ChangedSlot } from '../../answers/rollout.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -165,7 +165,7 @@ function answerOf(rollout: Rollout, places: readonly Placement[]): ChangeAnswer 
     ...reported,
     ...words,
     ...(dataWarning !== null && { dataWarning, cause: `${words.cause}; ${dataWarning}` }),
-    since: sinceMs === null ? null : isoOf(sinceMs),
+    since: sinceMs === null ? null : isoTime(sinceMs),
     turnsFrom: isOpen && change.isNow !== true ? coordinator : null,
     back: isRestart ? null : `trellis service rollback ${service.name}`,
   };

@@ -2,7 +2,7 @@
 import type { NodeApi } from '../../node-api.ts';
 import type { ConflictRow } from '../../answers/history.ts';
 import { openChoices } from './conflict-ranges.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 
 export function conflictRows(node: NodeApi): ConflictRow[] {
   return openChoices(node.conflicts()).map(({ entry }) => ({
@@ -16,7 +16,7 @@ export function conflictRows(node: NodeApi): ConflictRow[] {
       operator: one.operator,
       session: one.session,
       hash: one.hash,
-      at: isoOf(one.atWallMs),
+      at: isoTime(one.atWallMs),
       inForce: i === 0,
     })),
   }));

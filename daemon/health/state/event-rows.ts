@@ -2,7 +2,7 @@
 import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { EventRow } from '../../answers/overview.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 
 export function eventRows(node: NodeApi): EventRow[] {
   const names = hostNames(node);
@@ -10,7 +10,14 @@ export function eventRows(node: NodeApi): EventRow[] {
     .events()
     .toSorted((a, b) => a.atWallMs - b.atWallMs || a.seq - b.seq)
     .map(({ atWallMs, host, seq, kind, severity, text, details }) => {
-      const row = { at: isoOf(atWallMs), host: names.get(host) ?? host, seq, kind, severity, text };
+      const row = {
+        at: isoTime(atWallMs),
+        host: names.get(host) ?? host,
+        seq,
+        kind,
+        severity,
+        text,
+      };
       return details === undefined ? row : { ...row, details };
     });
 }

@@ -15,7 +15,7 @@ import { leaseSubjects, type Holder } from '../../plan/leases/leases.ts';
 import { isJob } from '../../plan/render/render-settings.ts';
 import type { HostRow, HostState } from '../../answers/host.ts';
 import type { InstanceRow, AwaitedSecrets } from '../../answers/service.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { activeRollouts, unrecoverableFailure } from '../services/rollout-progress.ts';
 import type { RowCache } from './row-cache.ts';
 import { evaluateInstance, evaluateWaiting, type AwaitedFiles } from '../services/conditions.ts';
@@ -392,7 +392,7 @@ function instanceRow(
     health: seen.isGone ? 'none' : fact.health,
     image: fact.image,
     epoch: null,
-    since: fact.sinceMs > 0 ? isoOf(fact.sinceMs) : null,
+    since: fact.sinceMs > 0 ? isoTime(fact.sinceMs) : null,
     restarts: fact.restarts,
     reason: fact.reason ?? null,
     ...definedFields({ reasonCode, reasonDetails, engineSaid, progress }),

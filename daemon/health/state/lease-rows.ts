@@ -8,7 +8,7 @@ import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { withHostNames } from '../../member/host-names.ts';
 import { profiles } from '../../lease/profiles.ts';
 import type { ProfileName } from '../../lease/model.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { hostFactOf } from './host-rows.ts';
 import type {
   CandidateReason,
@@ -321,7 +321,7 @@ export function leaseDetails(world: LeaseWorld, subject: LeaseSubject): LeaseDet
   const history = (own?.history ?? []).map((entry): LeaseHistoryRow => {
     const { epoch, what, atWallMs } = entry;
     const why = withHostNames(entry.why, world.names);
-    return { epoch, host: hostName(world, entry.host), what, why, at: isoOf(atWallMs) };
+    return { epoch, host: hostName(world, entry.host), what, why, at: isoTime(atWallMs) };
   });
   const moving = own?.moving ?? null;
   const self = hostName(world, world.node.self.host);

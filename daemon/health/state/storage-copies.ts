@@ -10,7 +10,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { copySetOf } from '../../exclusive/copy-sets.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { envMembers } from '../../exclusive/members.ts';
 
 export interface HostReplica {
@@ -135,7 +135,7 @@ function contentOf(row: StorageFactRow, isCopied: boolean): string {
     return row.use === undefined || row.use === 0 ? 'files that no service has used' : 'its files';
   const { epoch, lagMs, receivedAtMs, quarantined } = row;
   const updated = (atMs: number | undefined, unknown: string): string =>
-    atMs === undefined ? unknown : `, last updated at ${isoOf(atMs)}`;
+    atMs === undefined ? unknown : `, last updated at ${isoTime(atMs)}`;
   if (quarantined !== undefined)
     return `the quarantined data ${quarantined.name}${updated(quarantined.writtenAtMs, ', age unknown')}`;
   if (row.state === 'active')
@@ -184,6 +184,8 @@ export function formatReplicaAge({
   dataAtMs,
 }: Pick<HostReplica, 'lagMs' | 'dataAtMs'>): string {
   if (lagMs === null)
-    return dataAtMs === undefined ? 'is of unknown age' : `was last updated at ${isoOf(dataAtMs)}`;
+    return dataAtMs === undefined
+      ? 'is of unknown age'
+      : `was last updated at ${isoTime(dataAtMs)}`;
   return lagMs === 0 ? 'has the latest writes' : `is ${formatSpan(lagMs)} behind the last write`;
 }

@@ -2,7 +2,7 @@
  * Computes when each host became unreachable. The time is calculated from how long ago the host was last seen, and is
  * cached so that it does not vary slightly from one poll to the next.
  */
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { EventRow, AlertRow } from '../../answers/overview.ts';
 import type { HostRow } from '../../answers/host.ts';
@@ -45,7 +45,7 @@ export function silentSince(
     if (atMs === null) continue;
     const sinceMs = was !== null && Math.abs(was - atMs) < sameMs ? was : Math.round(atMs);
     found.set(id, sinceMs);
-    byName.set(name, isoOf(sinceMs));
+    byName.set(name, isoTime(sinceMs));
   }
   known.set(node, found);
   return byName;

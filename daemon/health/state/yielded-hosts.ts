@@ -2,7 +2,7 @@
 import type { HostView } from '../../../crdt/model.ts';
 import { leaseTopic } from '../../exclusive/facts.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import type { HostNote } from '../../answers/host.ts';
 import { isHome } from '../../member/self.ts';
 
@@ -13,7 +13,7 @@ export function yieldNote(node: NodeApi, host: HostView): HostNote | null {
   const env = isHome(node) ? '' : ` --env ${node.env}`;
   return {
     label: 'yielded',
-    text: `${host.name} has yielded until ${isoOf(untilMs).slice(11, 19)} UTC`,
+    text: `${host.name} has yielded until ${isoTime(untilMs).slice(11, 19)} UTC`,
     todo: `end that with \`trellis lease yield --undo --host ${host.name}${env}\``,
   };
 }

@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../../../crdt/ids.ts';
 import { findHost, runOn } from '../find-host.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { nodeOf, type Operation } from '../operation.ts';
 import { auditedParams } from './audited-params.ts';
 import type { AuditRow, StrangerRow } from '../../answers/cluster.ts';
@@ -46,7 +46,7 @@ function auditRows(tools: HostTools, max: number, all: readonly Operation[]): re
   const paramsOf = (name: string, params: AuditRow['params']): AuditRow['params'] =>
     daemonEntries.has(name) ? params : auditedParams(params, byName.get(name)?.publicParams);
   return tools.auditLines(max).map((line) => ({
-    at: isoOf(line.atWallMs),
+    at: isoTime(line.atWallMs),
     seq: line.seq,
     operator: line.operator,
     via: line.via,
@@ -59,7 +59,7 @@ function auditRows(tools: HostTools, max: number, all: readonly Operation[]): re
 
 function unauthenticatedRows(tools: HostTools, max: number): readonly StrangerRow[] {
   return tools.unauthenticatedLines(max).map(({ atWallMs, asked, address, outcome, count }) => ({
-    at: isoOf(atWallMs),
+    at: isoTime(atWallMs),
     asked,
     address,
     result: outcome,

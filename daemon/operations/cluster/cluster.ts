@@ -20,7 +20,7 @@ import { clusterCommands } from '../../commands/core/cluster.ts';
 import { monitoringCommands } from '../../commands/core/monitoring.ts';
 import { isIP } from 'node:net';
 import { findHost } from '../find-host.ts';
-import { until } from '../until.ts';
+import { pollUntil } from '../until.ts';
 import { hostCommands, reconnectMsMax } from '../../commands/core/hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
@@ -192,7 +192,7 @@ function reconnect(lifecycle: Lifecycle): Operation {
       context.progress(`connecting to ${name} at ${given.address}`);
       cluster.dialAt(peer, given.address);
       try {
-        return await until(context, {
+        return await pollUntil(context, {
           timeoutMs: reconnectMsMax,
           check: () => (isConnected() ? { host: name, wasConnected: false } : null),
           timedOut: () =>

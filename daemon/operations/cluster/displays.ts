@@ -1,7 +1,7 @@
 /** Operations for wall displays. Each display gets a web UI URL that shows the cluster read-only and without a login. */
 import type { Displays } from '../../trust/displays.ts';
 import { handle } from '../handle.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { sessionOf, type Operation } from '../operation.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
 import { operatorCommands } from '../../commands/core/operators.ts';
@@ -18,7 +18,7 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
       displays.list().map(({ name, operator, sinceWallMs, isForMetrics }) => ({
         name,
         operator,
-        since: isoOf(sinceWallMs),
+        since: isoTime(sinceWallMs),
         ...(isForMetrics && { isForMetrics }),
       })),
     ),

@@ -18,9 +18,9 @@ import {
 } from '../../trust/invites.ts';
 import type { RosterAccess, RosterMember } from '../../trust/roster-access.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { nodeOf, type Operation } from '../operation.ts';
-import { until } from '../until.ts';
+import { pollUntil } from '../until.ts';
 import { firstRoleName } from '../hosts/first-role.ts';
 import { apiPortDefault, metaParam, withPort, ttlParam } from './host-params.ts';
 import type { InvitedHost } from '../../answers/invite.ts';
@@ -74,7 +74,7 @@ export function inviteOperations(deps: InviteDeps): readonly Operation[] {
           roles: record.roles,
           uses: record.uses,
           used: countInviteUses(roster, record.id),
-          expiresAt: isoOf(record.expiresAt),
+          expiresAt: isoTime(record.expiresAt),
           state: inviteState(roster, record, clock.wallMs()),
           hostName: record.hostName ?? null,
           meta: record.meta ?? {},
@@ -148,7 +148,7 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
         id,
         command: await renderInvitation(target, given.form),
         ...(domain && { shortCommand: `curl -fsS https://${domain}/join | ${shell}` }),
-        expiresAt: isoOf(expiresAtWallMs),
+        expiresAt: isoTime(expiresAtWallMs),
         code,
         caPem,
         peers,
@@ -236,7 +236,7 @@ function inviteWatch({ lifecycle }: InviteDeps): Operation {
     const invite = findInvite(cluster.roster, given.id);
     if (!mayView(context, invite.env)) throw forbidden(context, `view ${invite.env}`);
     const reported = new Set<string>();
-    const progress = await until(context, {
+    const progress = await pollUntil(context, {
       timeoutMs: given.timeoutMs,
       check: () => {
         const hosts = invitedHosts(cluster, nowMs())(invite.id);
@@ -358,7 +358,7 @@ export function invitedHosts(
       step: fact?.isReady === true ? 'ready' : 'joined',
       reason: null,
       todo: null,
-      at: isoOf(record.admittedAt),
+      at: isoTime(record.admittedAt),
     };
   };
   return (invite) =>
@@ -371,5 +371,5 @@ export function invitedHosts(
 }
 
 function attemptRow({ name, address, step, reason, todo, atMs }: HostAttempt): InvitedHost {
-  return { host: name, address, step, reason, todo, at: isoOf(atMs) };
+  return { host: name, address, step, reason, todo, at: isoTime(atMs) };
 }

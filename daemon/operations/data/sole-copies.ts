@@ -24,11 +24,6 @@ export async function soleCopies(
   return found.flat();
 }
 
-/** Returns warnings about writes that may exist only on a host that failed while it was a primary. */
-export function unconfirmedWrites(node: NodeApi, host: HostView): readonly string[] {
-  return operationHooks.flatMap((hooks) => hooks.unconfirmedWrites?.(node, host) ?? []);
-}
-
 /** The last host of a cluster has nowhere to put its data, so it may leave with it. */
 export function isLastHost(node: NodeApi): boolean {
   return node.allHosts().filter(({ liveness }) => liveness !== 'left').length <= 1;

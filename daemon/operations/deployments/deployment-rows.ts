@@ -3,7 +3,7 @@ import type { Deployment } from '../../../crdt/deployment-records.ts';
 import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { serviceStatuses } from '../../health/services/service-rows.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { watchMsDefault } from '../services/waiting.ts';
 import { buildOf } from './builds.ts';
 import {
@@ -83,7 +83,7 @@ export function deploymentRow(node: NodeApi, deployment: Deployment, nowMs: numb
     number,
     state,
     trigger,
-    at: isoOf(deployment.atMs),
+    at: isoTime(deployment.atMs),
     operator,
     commit,
     author,
@@ -111,7 +111,7 @@ export function deploymentRows(node: NodeApi, project: string, nowMs: number): D
     commit,
     author,
     message,
-    at: isoOf(build.atMs),
+    at: isoTime(build.atMs),
     number: (all[0]?.number ?? 0) + Number(!isResumed),
     state: build.isQueued ? 'queued' : 'building',
     trigger: commit === null ? 'apply' : 'git',

@@ -6,7 +6,7 @@ import { asClusterError, ClusterError, messageParts, reasonOf } from '../../base
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import { callOf } from '../../commands/call.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { allPartsOf } from '../history/past-edits.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { commit, proposePresent } from '../planning/planning.ts';
@@ -173,7 +173,7 @@ async function outputOf(
       const { instance, text, ended } = message as Partial<OutputText & OutputEnd>;
       if ((text ?? ended) !== undefined) lines.push(`${instance} | ${text ?? `(${ended})`}`);
     };
-    const after = isoOf(deployment.atMs);
+    const after = isoTime(deployment.atMs);
     const call = callOf('service/logs', {
       service,
       after,

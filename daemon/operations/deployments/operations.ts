@@ -16,7 +16,7 @@ import { handle, type ParamsOf } from '../handle.ts';
 import { notFound } from '../../base/only-match.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
-import { until, waitAtMost } from '../until.ts';
+import { pollUntil, waitAtMost } from '../until.ts';
 import { buildOf } from './builds.ts';
 import { withResult, type Deployer } from './deployer.ts';
 import { logCommand, type DeploymentRow } from '../../answers/deployment.ts';
@@ -195,7 +195,7 @@ async function confirm(
     what: `the deployment of ${project}`,
     todo: `see \`${logCommand(held)}\``,
   });
-  const row = await until(context, { timeoutMs: waitMsMax, check, timedOut });
+  const row = await pollUntil(context, { timeoutMs: waitMsMax, check, timedOut });
   if (noWait || row.state === 'deployed') return row;
   const reason = `deployment ${row.number} of ${project} is ${row.state}: ${row.error ?? row.dataChanges.join('; ')}`;
   throw new ClusterError('DEPLOYMENT_FAILED', { reason, todo: row.todo ?? 'see `trellis status`' });

@@ -1,11 +1,11 @@
 /** Tells where the services of a project run, and at which URLs clients reach them. */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { serviceStatuses } from '../../health/services/service-rows.ts';
 import { instanceRows } from '../../health/state/host-rows.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import type { RunningService } from '../../answers/desired.ts';
+import { siteUrls } from '../../../plugins/sites/operations/reachability.ts';
 
 export function runningServices(
   context: OperationContext,
@@ -13,7 +13,7 @@ export function runningServices(
 ): readonly RunningService[] {
   const node = nodeOf(context);
   const instances = instanceRows(node, {}).filter(({ state }) => state === 'running');
-  const sites = operationHooks.flatMap((hooks) => hooks.urls?.(context) ?? []);
+  const sites = siteUrls(context);
   return serviceStatuses(node).flatMap(({ row: { name, condition } }) => {
     const service = node.envView().services.get(name);
     if (service === undefined || !names.includes(name)) return [];

@@ -10,7 +10,7 @@ import { takeoverWarnings } from '../../health/state/storage-copies.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
 import { findHost, idPrefixCharsMin, runOn } from '../find-host.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
-import { until } from '../until.ts';
+import { pollUntil } from '../until.ts';
 import type { EnvDetails, EnvRow, ForceVotersAnswer } from '../../answers/env.ts';
 import { unparkWarnings } from '../hosts/parked-leases.ts';
 import { command, leaseWorld } from '../leases/lease-commands.ts';
@@ -200,7 +200,7 @@ async function waitForVoters(
   timeoutMs: number,
 ): Promise<void> {
   let lastReported = '';
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => {
       const world = leaseWorld(context, {});

@@ -11,7 +11,6 @@ import {
   storedChain,
 } from '../../../crdt/environments.ts';
 import { firstLevel, knownLevel, newEnvironmentPuts } from '../../../crdt/levels.ts';
-import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { environmentCommands as commands } from '../../commands/core/environments.ts';
 import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -21,6 +20,7 @@ import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { assertExists, assertLatest } from './access.ts';
 import type { ChainAnswer, EnvCreated } from '../../answers/env.ts';
 import { levelRefused } from './env.ts';
+import { seedEnvironment } from '../../../plugins/promotion/operations/seed.ts';
 
 export const registryOperations: readonly Operation[] = [
   handle(commands['env create'], create),
@@ -45,10 +45,7 @@ async function create(
     return { ...answer, notes: [`${name} has the configuration that it had when it was removed`] };
   const created = context.at(name);
   await editDocument(created, { ...edit, puts: newEnvironmentPuts(level) });
-  const notes: string[] = [];
-  if (before !== undefined && !empty)
-    for (const hooks of operationHooks)
-      notes.push(...((await hooks.seedEnvironment?.(created, before)) ?? []));
+  const notes = before === undefined || empty ? [] : await seedEnvironment(created, before);
   return { ...answer, notes };
 }
 

@@ -4,7 +4,7 @@
  */
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow } from '../../answers/history.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { parsePartMessage } from '../../../crdt/older-reasons.ts';
 import { onlyMatch } from '../../base/only-match.ts';
 
@@ -20,7 +20,7 @@ export function findEdit(node: NodeApi, hash: string): PastEdit {
 export function rowOf(node: NodeApi, edit: PastEdit): HistoryRow {
   const { hash, doc, session, atWallMs, message } = edit;
   const operator = node.past.operatorOf(edit);
-  return { hash, doc, operator, session, at: isoOf(atWallMs), message };
+  return { hash, doc, operator, session, at: isoTime(atWallMs), message };
 }
 
 /**

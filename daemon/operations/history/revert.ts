@@ -6,7 +6,7 @@ import { envDoc, type ChangeBy, type NodeApi } from '../../node-api.ts';
 import type { RosterSession } from '../../trust/roster-access.ts';
 import type { ChangeRow } from '../../answers/history.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { revertible } from './revertible.ts';
@@ -95,7 +95,7 @@ function changeRow(
     field: `${typeof name === 'string' ? name : object}${pointer}`,
     now: formatValue(now),
     before: formatValue(before),
-    at: isoOf(atWallMs),
+    at: isoTime(atWallMs),
     host: hostNames(node).get(host) ?? host.slice(0, 12),
     login: session.slice(0, 8),
   };

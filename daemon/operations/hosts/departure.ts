@@ -14,7 +14,7 @@ import { runOn } from '../find-host.ts';
 import { handle } from '../handle.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
-import { until } from '../until.ts';
+import { pollUntil } from '../until.ts';
 import { formatRemaining } from '../../health/state/remaining-instances.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
@@ -52,7 +52,7 @@ export function departOperation(tools: HostTools): Operation {
     });
     // Only the disk of a rented host is deleted.
     if (isRented(self))
-      await until(context, {
+      await pollUntil(context, {
         timeoutMs: 90_000,
         check: () => isVacant(node, self) || null,
         timedOut,
@@ -113,7 +113,7 @@ export async function drainAndDepart(
     if (!host.isDrained) await context.remote(node.self.host, undrain);
     throw new ClusterError('SOLE_COPY', { ...error.details, force }, error);
   }
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => node.hosts().every((one) => one.id !== id) || null,
     timedOut: () => ({

@@ -13,7 +13,7 @@ import { editAndPlan, type RequestedMoves } from '../planning/planning.ts';
 import { assertNothingBound } from '../../health/state/host-bound-services.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { waitMsDefault } from '../../commands/flags.ts';
-import { countdown, until, waitAtMost } from '../until.ts';
+import { countdown, pollUntil, waitAtMost } from '../until.ts';
 import type { DrainAnswer, LeftWork } from '../../answers/host.ts';
 import { hostFactOf, hostState, instancesOf } from '../../health/state/host-rows.ts';
 import {
@@ -224,7 +224,7 @@ async function untilHealthy(
     serviceStatuses(nodeOf(context))
       .filter(({ row }) => services.has(row.name) && row.healthy < row.desired)
       .map(({ row }) => `${row.name} (${row.healthy}/${row.desired} healthy)`);
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => (missing().length === 0 ? true : null),
     timedOut: () => ({

@@ -23,7 +23,7 @@ import { hostNotes } from '../../health/checks.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { approvedInputs } from '../planning/approval.ts';
 import { departOperation } from './departure.ts';
-import { isLastHost, soleCopies, unconfirmedWrites } from '../data/sole-copies.ts';
+import { isLastHost, soleCopies } from '../data/sole-copies.ts';
 import { removeHost } from './remove-host.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { callOf } from '../../commands/call.ts';
@@ -31,6 +31,7 @@ import { envMembers } from '../../exclusive/members.ts';
 import { settingPut } from '../edit-document.ts';
 import { selfHost } from '../../member/self.ts';
 import { usageError } from '../../commands/lookup.ts';
+import { unconfirmedWrites } from '../../../plugins/storage/operations/lost-writes.ts';
 
 const metaValueCharsMax = 256;
 

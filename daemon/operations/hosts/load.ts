@@ -6,7 +6,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
 import { findHost, runOn, nearestHost } from '../find-host.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import type {
   HostLoadAnswer,
@@ -98,7 +98,7 @@ function loadHere(history: LoadHistory, host: string): HostLoadAnswer {
   const { cores, memory, disk, now } = history.host();
   return {
     host,
-    start: isoOf(history.startMs()),
+    start: isoTime(history.startMs()),
     stepMs,
     cores: rounded(cores),
     memoryBytes: memory,
@@ -112,7 +112,7 @@ function loadHere(history: LoadHistory, host: string): HostLoadAnswer {
 }
 
 function instancesHere(history: LoadHistory, node: NodeApi, service: string): InstanceLoad[] {
-  const times = { host: selfHost(node).name, start: isoOf(history.startMs()), stepMs };
+  const times = { host: selfHost(node).name, start: isoTime(history.startMs()), stepMs };
   return history.service(service).map(({ instance, cores, memory }) => ({
     instance,
     ...times,

@@ -13,7 +13,6 @@ import {
   lossWarnings,
   refuseSoleCopies,
   soleCopies,
-  unconfirmedWrites,
 } from '../data/sole-copies.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
 import {
@@ -41,6 +40,7 @@ import {
 import { copySources } from '../data/copy-survey.ts';
 import { refuse } from '../../base/errors.ts';
 import { isHome } from '../../member/self.ts';
+import { unconfirmedWrites } from '../../../plugins/storage/operations/lost-writes.ts';
 
 type Given = ParamsOf<(typeof hostCommands)['host remove']>;
 

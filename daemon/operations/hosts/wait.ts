@@ -8,7 +8,7 @@ import { drainedHosts, formatRemaining, todosOf } from '../../health/state/remai
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../base/time-zones.ts';
 import { memberOf, type OperationContext } from '../operation.ts';
-import { until } from '../until.ts';
+import { pollUntil } from '../until.ts';
 import { reportStep } from '../progress.ts';
 import { notFound } from '../../base/only-match.ts';
 
@@ -42,7 +42,7 @@ export async function waitForHost(
     seen = words;
     return state;
   };
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs: given.timeoutMs,
     isProgressing: () => given.isProgressing?.() === true,
     check: () => (current() === given.state && pending.length === 0 ? true : null),

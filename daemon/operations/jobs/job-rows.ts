@@ -7,7 +7,7 @@ import { isManual, knownRuns, tickOf, type RunRecord } from '../../exclusive/job
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../base/time-zones.ts';
 import type { JobHistory, JobRow, RunRow } from '../../answers/job.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 
 export function jobsOf(node: NodeApi, wallMs: number): readonly JobHistory[] {
   const known = knownRuns(node);
@@ -47,7 +47,7 @@ function jobOf(job: Service, records: readonly RunRecord[], around: Around): Job
     enabled: isEnabled,
     run,
     timeZone,
-    next: nextMs === null ? null : isoOf(nextMs),
+    next: nextMs === null ? null : isoTime(nextMs),
     last: runs[0] ?? null,
     runs,
   };
@@ -62,12 +62,12 @@ function rowOf(record: RunRecord, { names, wallMs }: Around): RunRow {
   const { number, host, state, startedMs, endedMs = null, exitCode = null, why = null } = record;
   return {
     number,
-    due: isoOf(tickOf(number) * 1_000),
+    due: isoTime(tickOf(number) * 1_000),
     isAsked: isManual(number),
     host: names.get(host) ?? host.slice(0, 12),
     state,
-    started: isoOf(startedMs),
-    ended: endedMs === null ? null : isoOf(endedMs),
+    started: isoTime(startedMs),
+    ended: endedMs === null ? null : isoTime(endedMs),
     exitCode,
     durationMs: Math.max(0, (endedMs ?? wallMs) - startedMs),
     why,

@@ -7,7 +7,7 @@ import { handle } from '../handle.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { findService } from '../services/named-service.ts';
-import { until } from '../until.ts';
+import { pollUntil } from '../until.ts';
 import type { JobHistory, RunRow } from '../../answers/job.ts';
 import { withoutRuns, jobsOf, waitingMessage } from './job-rows.ts';
 import { jobCommands } from '../../commands/core/jobs.ts';
@@ -67,7 +67,7 @@ function untilRun(
 ): Promise<RunRow> {
   const { number, timeoutMs, isOver = false } = wanted;
   const node = nodeOf(context);
-  return until<RunRow>(context, {
+  return pollUntil<RunRow>(context, {
     timeoutMs,
     check: () => {
       const { runs } = historyOf(node, job, context.clock.wallMs());

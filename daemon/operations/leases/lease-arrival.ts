@@ -5,7 +5,7 @@ import { ongoingWork, type ServiceStatus } from '../../health/services/service-s
 import { listed } from '../../../crdt/listed.ts';
 import type { OperationContext } from '../operation.ts';
 import { reportStep } from '../progress.ts';
-import { until } from '../until.ts';
+import { pollUntil } from '../until.ts';
 import { warningMark } from '../../answers/wire.ts';
 import type { MoveAnswer } from '../../answers/lease.ts';
 import { findLease, leaseWorld, type LeaseParams } from './lease-commands.ts';
@@ -109,7 +109,7 @@ async function waitForArrival(
     if (failed === undefined) return last.sinceMs;
     throw new ClusterError('MOVE_FAILED', { name: subject.title, host, ...explain(failed) });
   };
-  return await until(context, {
+  return await pollUntil(context, {
     timeoutMs,
     check,
     isProgressing: () => pending.some((status) => ongoingWork(status).length > 0),

@@ -4,7 +4,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import { votersOf } from '../../health/state/quorum.ts';
 import { findHost, runOn } from '../find-host.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import type { ParkAnswer, YieldAnswer } from '../../answers/lease.ts';
 import { isParkedByOperator, yieldWork } from '../../exclusive/leave.ts';
 import { isHostStopping, isSystemdStopping } from '../../guard/host-stopping.ts';
@@ -26,7 +26,7 @@ import {
   type LeaseSubject,
   type LeaseWorld,
 } from '../../health/state/lease-view.ts';
-import { until } from '../until.ts';
+import { pollUntil } from '../until.ts';
 import { yieldNote } from '../../health/state/yielded-hosts.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { leaseCommands as commands } from '../../commands/core/leases.ts';
@@ -104,7 +104,7 @@ async function yieldAll(
   return {
     host: ownName,
     leases: yielded.map(({ title }) => title),
-    ...(untilMs !== null && { until: isoOf(untilMs) }),
+    ...(untilMs !== null && { until: isoTime(untilMs) }),
   };
 }
 
@@ -116,7 +116,7 @@ async function undoYield(context: OperationContext, given: YieldParams): Promise
       ? await endOwnYield(context, host)
       : await runOn(context, host, callOf('lease/yield', { undo: true }));
   // A handover to the host is refused until its next report has arrived.
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs: undefined,
     check: () => yieldNote(node, host) === null || null,
     timedOut: () => ({

@@ -9,7 +9,7 @@ import type { LoginRow, LogoutAnswer } from '../../answers/operator.ts';
 import type { UnheardHost } from '../../answers/unheard-host.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import { clusterCommands } from '../../commands/core/cluster.ts';
@@ -155,7 +155,7 @@ function rowsHere({ node, sessions }: ClusterAccess): readonly LoginRow[] {
     id: id.slice(0, 8),
     operator,
     host,
-    until: isoOf(expiresAtWallMs),
+    until: isoTime(expiresAtWallMs),
     isHeard: true,
   }));
 }
@@ -173,7 +173,7 @@ function rowsOfUnreachable(
     const host = names.get(session.host) ?? '';
     const isOver = roster.endOf(id) !== null || expiresAtWallMs <= nowWallMs;
     if (isOver || !unheard.some((one) => one.host === host)) continue;
-    const until = isoOf(expiresAtWallMs);
+    const until = isoTime(expiresAtWallMs);
     const operator = nameOf(roster, session);
     logins.set(loginKey, { id: id.slice(0, 8), operator, host, until, isHeard: false });
   }

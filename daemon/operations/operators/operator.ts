@@ -13,7 +13,7 @@ import { operatorCommands } from '../../commands/core/operators.ts';
 import type { EditSession } from '../../node-api.ts';
 import type { LoginAnswer } from '../../answers/operator.ts';
 import { linkMsMax, LoginLinks } from '../../trust/login-links.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import type { Clock } from '../../base/ports.ts';
 import { CodeVerifier } from '../../trust/second-factor.ts';
 import { loginWithCode, remindOfTotp, totpOperations } from './totp.ts';
@@ -114,7 +114,7 @@ function link({ lifecycle }: OperatorDeps, links: LoginLinks): Operation {
       url: urls[0] ?? '',
       urls,
       operator: session.operator,
-      expiresAt: isoOf(context.clock.wallMs() + linkMsMax),
+      expiresAt: isoTime(context.clock.wallMs() + linkMsMax),
       fingerprint,
     };
   });
@@ -148,5 +148,5 @@ function redeem({ lifecycle, clock, tokens }: OperatorDeps, links: LoginLinks): 
 }
 
 export function describeLogin({ id, operator, expiresAtWallMs }: EditSession): LoginAnswer {
-  return { operator, session: id, expiresAt: isoOf(expiresAtWallMs) };
+  return { operator, session: id, expiresAt: isoTime(expiresAtWallMs) };
 }

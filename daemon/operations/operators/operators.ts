@@ -15,7 +15,7 @@ import { assertStrongPassphrase } from '../../trust/passphrase.ts';
 import { parseRecovery } from '../../trust/recovery.ts';
 import type { OperatorRow } from '../../answers/operator.ts';
 import { handle } from '../handle.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import {
   clusterOf,
   signerOf,
@@ -35,6 +35,7 @@ import { warningMark } from '../../answers/wire.ts';
 import { notFound } from '../../base/only-match.ts';
 import { permissionList, permissionRows } from './permission-list.ts';
 import { isHome } from '../../member/self.ts';
+import { operatorExposure } from '../../../plugins/secrets/operations/exposure.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
 export const passphraseParam = z.string().min(1).max(1_024);
@@ -56,7 +57,7 @@ export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] 
           key: key.slice(0, 12),
           state,
           rights: permissionRows(all),
-          expiresAt: state === 'active' ? null : isoOf(record.expiresAt ?? 0),
+          expiresAt: state === 'active' ? null : isoTime(record.expiresAt ?? 0),
         };
       };
       const codes = roster.operatorCodes().filter((one) => isCodeOpen(roster, one, clock.wallMs()));
@@ -118,7 +119,7 @@ function add(lifecycle: Lifecycle): Operation {
       await cluster.keep(made.record);
       if (right !== 'viewer') reportBypass(context, `invited ${name} as a new operator`);
       const { code } = made;
-      const expiresAt = isoOf(expiresAtWallMs);
+      const expiresAt = isoTime(expiresAtWallMs);
       return { name, right, env: env ?? null, code, expiresAt, isReplaced: older.length > 0 };
     },
   });
@@ -347,9 +348,7 @@ function removalNotes(
 ): readonly { readonly text: string; readonly command?: readonly string[] }[] {
   const warnings = [
     ...approverWarnings(node, name),
-    ...operationHooks.flatMap(
-      (hooks) => hooks.warnOfOperatorRemoval?.(node, name, mayChange) ?? [],
-    ),
+    ...(mayChange ? operatorExposure(node, name) : []),
   ];
   const notes = [
     ...warnings.map((text) => ({ text })),

@@ -7,7 +7,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { systemRandom } from '../../base/random.ts';
 import type { InstanceRow } from '../../answers/service.ts';
 import { findHost } from '../find-host.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { withValuesHidden } from '../history/conflicts.ts';
 import { ioOf } from '../logs/logs.ts';
@@ -106,7 +106,7 @@ async function follow(
         await io.send({
           mark: `${shared.run}.${rows.change}`,
           isWhole: rows.isWhole,
-          at: isoOf(context.clock.wallMs()),
+          at: isoTime(context.clock.wallMs()),
           ...(filter?.apply(changes, node.envView()) ?? changes),
         } satisfies LiveMessage);
         sentAtMs = nowMs;

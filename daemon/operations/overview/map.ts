@@ -20,7 +20,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { InstanceRow, ServiceRow, WorkState } from '../../answers/service.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { hostRows, instanceRows } from '../../health/state/host-rows.ts';
 import { candidateRows } from '../../health/state/lease-rows.ts';
 import {
@@ -31,9 +31,10 @@ import {
   type LeaseWorld,
 } from '../../health/state/lease-view.ts';
 import { displayedServiceRows } from '../../health/services/service-states.ts';
-import { collectFromHooks } from '../../health/checks.ts';
 import { notFound } from '../../base/only-match.ts';
 import { selfHost } from '../../member/self.ts';
+import { storageOnMap } from '../../../plugins/storage/operations/storage-on-map.ts';
+import { callPlugin } from '../../health/checks.ts';
 
 /** The maximum number of hosts, services and storage volumes that are drawn individually. */
 const boxesMax = 4_000;
@@ -101,7 +102,7 @@ function knownBy(node: NodeApi, leases: LeaseApi | null, wallMs: number): MapInp
   return {
     cluster: node.clusterName,
     env: node.env,
-    at: isoOf(wallMs),
+    at: isoTime(wallMs),
     seenBy: selfHost(node.at(node.homeEnv)).name,
     hosts: knownHosts(node, wallMs),
     services: displayedServiceRows(world).flatMap((row) => {
@@ -110,9 +111,9 @@ function knownBy(node: NodeApi, leases: LeaseApi | null, wallMs: number): MapInp
       const lease = held.get(`service ${row.name}`) ?? null;
       return [knownService(row, service, { lease, instances: instances.get(row.name) ?? [] })];
     }),
-    storage: collectFromHooks(node, ['storageOnMap', 'drawing the map'], (list) => list(world)).map(
-      (one) => ({ ...one, lease: held.get(`storage ${one.name}`) ?? null }),
-    ),
+    storage: (
+      callPlugin(node, 'storage', 'drawing the map', () => storageOnMap(world)).value ?? []
+    ).map((one) => ({ ...one, lease: held.get(`storage ${one.name}`) ?? null })),
   };
 }
 
@@ -124,7 +125,7 @@ function knownHosts(node: NodeApi, wallMs: number): readonly KnownHost[] {
     roles,
     meta,
     address: addresses.get(id) ?? null,
-    silentSince: state === 'dead' && lastSeenMs !== null ? isoOf(wallMs - lastSeenMs) : null,
+    silentSince: state === 'dead' && lastSeenMs !== null ? isoTime(wallMs - lastSeenMs) : null,
   }));
 }
 

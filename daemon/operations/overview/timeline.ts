@@ -8,7 +8,7 @@ import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { MomentAnswer, MomentRow } from '../../answers/overview.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { instancesOf } from '../../health/state/host-rows.ts';
 import { timeParam, parseTime } from '../time-param.ts';
@@ -73,8 +73,8 @@ async function momentOf(
     .slice(0, given.max)
     .toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at));
   return {
-    from: isoOf(span.fromMs),
-    until: isoOf(span.untilMs),
+    from: isoTime(span.fromMs),
+    until: isoTime(span.untilMs),
     rows: near,
     leftOut: rows.length - near.length,
     unheard,
@@ -134,7 +134,7 @@ function exitRow(
   { atMs, exitCode, text, isOwn }: InstanceExit & Pick<InstanceRun, 'isOwn'>,
 ): MomentRow {
   return {
-    at: isoOf(atMs),
+    at: isoTime(atMs),
     what: 'end',
     host,
     severity: exitCode === 0 || isOwn === true ? 'info' : 'warn',

@@ -25,7 +25,7 @@ import {
 } from '../../node-api.ts';
 import type { PendingApproval } from '../../answers/edit.ts';
 import { editDocument } from '../edit-document.ts';
-import { isoOf } from '../../base/format-time.ts';
+import { isoTime } from '../../base/format-time.ts';
 import { isVisibleChange, valueChange } from '../history/history-changes.ts';
 import type { Field, Subjects } from '../history/subjects.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
@@ -129,7 +129,7 @@ export function describePending(
       const masked = valueChange(subjects, change, values);
       const { object, field } = masked;
       const shown = isViewer === true ? masked : { object, field, ...values };
-      return { ...shown, operator: change.operator, at: isoOf(change.atWallMs) };
+      return { ...shown, operator: change.operator, at: isoTime(change.atWallMs) };
     }),
     more: Math.max(0, changes.length - changesShownMax),
   };
@@ -202,7 +202,7 @@ export function reportBypass(context: OperationContext, action: string): void {
   const node = nodeOf(context);
   if (!isApprovalOn(node)) return;
   const operator = context.caller.session?.operator ?? 'root';
-  const at = isoOf(context.clock.wallMs());
+  const at = isoTime(context.clock.wallMs());
   node.emit({
     kind: bypassKind,
     severity: 'warn',

@@ -9,7 +9,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { roundedSeconds } from '../../base/format-time.ts';
 import type { ProgressCode } from '../../answers/wire.ts';
-import { countdown, until } from '../until.ts';
+import { countdown, pollUntil } from '../until.ts';
 import { dependentsOf } from './dependents.ts';
 import { hostFactOf, instanceRows, instancesOf } from '../../health/state/host-rows.ts';
 import { withoutPastRuns } from '../../health/state/job-status.ts';
@@ -23,10 +23,10 @@ import { backgroundWork } from '../../health/checks.ts';
 import { alertsOfAll, serviceAlertKind } from '../../health/alerts/alert.ts';
 import { hasWarning, isServiceHealthy } from '../../answers/health-classes.ts';
 import { isStillCreating } from '../../../crdt/older-reasons.ts';
-import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { waitMsDefault } from '../../commands/flags.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { formatWaiting } from '../../commands/views/format-waiting.ts';
+import { waitUntilReachable } from '../../../plugins/sites/operations/reachability.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;
@@ -80,7 +80,7 @@ export async function waitForServices(context: OperationContext, wanted: Wait): 
   const leftMs = countdown(context, wanted.timeoutMs);
   let isSure = false;
   while (!isSure) {
-    const failed = await until<readonly ServiceStatus[]>(context, {
+    const failed = await pollUntil<readonly ServiceStatus[]>(context, {
       timeoutMs: leftMs(),
       everyMs: wanted.everyMs,
       isProgressing: () => waiting.isProgressing,
@@ -103,8 +103,7 @@ export async function waitForServices(context: OperationContext, wanted: Wait): 
   const running = own.flatMap(({ row }) =>
     row.condition === 'running' && row.healthy > 0 ? row.name : [],
   );
-  for (const hooks of wanted.watchMs > 0 ? operationHooks : [])
-    await hooks.waitUntilReachable?.(context, running, leftMs() ?? waitMsDefault);
+  if (wanted.watchMs > 0) await waitUntilReachable(context, running, leftMs() ?? waitMsDefault);
 }
 
 /** The state of one `--wait` call between polls: the progress already printed and the failures seen. */

@@ -13,7 +13,7 @@ import { executeAction, currentLabels, callAction } from './execute.ts';
 import {
   current,
   notifyFailure,
-  notice,
+  actionNotice,
   planIn,
   type Action,
   type ActionAnswer,
@@ -56,7 +56,7 @@ function Confirmation({ action }: { readonly action: Action }) {
           problem.value = { message: 'The cluster has changed. Review the updated plan.' };
         return;
       }
-      notice.value = { text: labeled.done, hash: outcome.done.hash ?? null };
+      actionNotice.value = { text: labeled.done, hash: outcome.done.hash ?? null };
       if (!lifetime.aborted) action.onDone?.(outcome.done as never);
       if (current.value === action) current.value = null;
     }, problem);
@@ -158,7 +158,10 @@ async function attempt(work: () => Promise<void>, problem: Signal<Failure | null
     await work();
   } catch (error) {
     if (error instanceof ApiError && error.code === 'APPROVAL_NEEDED') {
-      notice.value = { text: "Saved. The change awaits a second operator's approval.", hash: null };
+      actionNotice.value = {
+        text: "Saved. The change awaits a second operator's approval.",
+        hash: null,
+      };
       current.value = null;
     } else if (error instanceof ApiError) problem.value = failureOf(error);
     else if (!(error instanceof DOMException && error.name === 'AbortError')) throw error;

@@ -96,11 +96,11 @@ export interface Notice {
 }
 
 /** The notification about the most recent action. `scheduleDismissal` dismisses it. */
-export const notice = signal<Notice | null>(null);
+export const actionNotice = signal<Notice | null>(null);
 
 /** Shows a notification for an action that failed after its dialog was closed. */
 export function notifyFailure(title: string, reason: string): void {
-  notice.value = { text: `${title} failed: ${reason}`, hash: null, isProblem: true };
+  actionNotice.value = { text: `${title} failed: ${reason}`, hash: null, isProblem: true };
 }
 
 export function planIn(answer: ActionAnswer): PlanAnswer | null {
@@ -138,7 +138,7 @@ export function scheduleDismissal(shown: Notice, isHeld: () => boolean, wait = l
   let end = wait(shownMs, check);
   function check(): void {
     if (isHeld()) end = wait(heldMs, check);
-    else if (notice.peek() === shown) notice.value = null;
+    else if (actionNotice.peek() === shown) actionNotice.value = null;
   }
   return () => end();
 }

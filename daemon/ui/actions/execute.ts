@@ -1,5 +1,5 @@
 /** Executes an action exactly as it was previewed. The host rejects the request if the plan has changed in the meantime. */
-import { ApiError, call, type Hooks } from '../data/api.ts';
+import { ApiError, callApi, type Hooks } from '../data/api.ts';
 import type { CallOptions } from '../client/api.ts';
 import type { PlanAnswer } from '../../answers/edit.ts';
 import {
@@ -22,7 +22,11 @@ interface Review {
 
 /** Calls the operation of any action. Its parameters were checked where the action was built. */
 export function callAction(action: ActionCall, more: Review, hooks: Hooks = {}) {
-  return call(action.call, { ...action.params, ...more } as never, hooks) as Promise<ActionAnswer>;
+  return callApi(
+    action.call,
+    { ...action.params, ...more } as never,
+    hooks,
+  ) as Promise<ActionAnswer>;
 }
 
 /** Executes an action. `seen` is the dry-run result that the user reviewed; if it is null, only a dry run is made. */
@@ -53,7 +57,7 @@ export async function executeAction(
 /** Returns the dialog's title and button text for an action, based on the current state of the service's latest rollout. */
 export async function currentLabels({ ofChange }: Pick<Action, 'ofChange'>): Promise<ActionLabels> {
   if (ofChange === undefined) return {};
-  const { change } = await call('service/show', { service: ofChange.service });
+  const { change } = await callApi('service/show', { service: ofChange.service });
   return change === undefined ? {} : ofChange.words(change);
 }
 

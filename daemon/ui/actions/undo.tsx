@@ -4,7 +4,7 @@ import undo from 'icon:undo-2';
 import type { HistoryRow } from '../../answers/history.ts';
 import { useAnswer } from '../data/requests.ts';
 import { Icon } from '../parts/icon.tsx';
-import { isUndoable, type Action, notice, scheduleDismissal } from './action.ts';
+import { isUndoable, type Action, actionNotice, scheduleDismissal } from './action.ts';
 import { ActionButton, CloseButton } from '../parts/buttons.tsx';
 import { StatusIcon } from '../parts/status.tsx';
 
@@ -47,7 +47,7 @@ function UndoNow({ hash, what }: { readonly hash: string; readonly what: string 
 
 /** Shows the result of the most recent action, with an Undo button if it can be undone. */
 export function NoticeBar() {
-  const shown = notice.value;
+  const shown = actionNotice.value;
   const element = useRef<HTMLDivElement>(null);
   const isHeld = (): boolean =>
     document.hidden || element.current?.matches(':hover, :focus-within') === true;
@@ -60,7 +60,7 @@ export function NoticeBar() {
           <p>{shown.text}</p>
           <div class="buttons">
             {shown.hash !== null && <UndoNow hash={shown.hash} what={shown.text} />}
-            <CloseButton onClick={() => (notice.value = null)} />
+            <CloseButton onClick={() => (actionNotice.value = null)} />
           </div>
         </>
       )}

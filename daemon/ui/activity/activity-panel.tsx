@@ -1,6 +1,6 @@
 /** A side panel next to the log that shows the activity on all hosts around a given time. */
 import { useEffect, useRef } from 'preact/hooks';
-import { call } from '../data/api.ts';
+import { callApi } from '../data/api.ts';
 import { formatTime } from '../log/times.ts';
 import { Problem } from '../parts/status.tsx';
 import { at as addressOf } from '../route.ts';
@@ -62,10 +62,10 @@ export async function fetchActivity(
   asked: ActivityQuery,
   signal: AbortSignal,
 ): Promise<ActivityPage> {
-  const moment = await call('cluster/moment', asked, { signal });
+  const moment = await callApi('cluster/moment', asked, { signal });
   const edits = moment.rows.filter(({ what }) => what === 'edit').length;
   const valued = { values: true, before: moment.until, max: Math.min(edits, changesWithValuesMax) };
-  const history = edits === 0 ? [] : await call('history/ls', valued, { signal });
+  const history = edits === 0 ? [] : await callApi('history/ls', valued, { signal });
   const byHash = new Map(history.map((row) => [row.hash, row]));
   const rows = moment.rows.map((row) => ({ ...row, edit: byHash.get(row.hash ?? '') ?? null }));
   return { ...moment, rows: rows.toReversed() };

@@ -26,7 +26,7 @@ import {
 } from './new-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
 import { size } from '../parts/format.ts';
-import { namesOf, rolesNow } from '../data/store.ts';
+import { namesOf, currentRoles } from '../data/store.ts';
 import { Field, Check, submitting, Select } from '../parts/forms.tsx';
 import { fieldAsked } from './cli-flags.ts';
 import { Button } from '../parts/buttons.tsx';
@@ -160,7 +160,7 @@ function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
             label="Role"
             hint="The project runs on hosts that have this role"
             placeholder="Optional if there is only one role"
-            choices={rolesNow()}
+            choices={currentRoles()}
             text={role}
           />
           <Field

@@ -2,7 +2,7 @@
 import { useSignal, signal, type Signal } from '@preact/signals';
 import { useMemo, useRef } from 'preact/hooks';
 import { firstRole } from '../data/first-role.ts';
-import { rolesNow, store } from '../data/store.ts';
+import { currentRoles, store } from '../data/store.ts';
 import { Field, submitting } from '../parts/forms.tsx';
 import { FilePlan, type ApplyOptions, type PreparedFile } from './file-plan.ts';
 import {
@@ -16,7 +16,7 @@ import {
 } from './form-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
 import { Problem } from '../parts/status.tsx';
-import { call } from '../data/api.ts';
+import { callApi } from '../data/api.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { isDockerRun } from './docker-run.ts';
 import { pastedForm, pastedVariables } from './pasted.ts';
@@ -84,7 +84,7 @@ const noRolesHint = `No host has a role yet, so the role ${firstRole} will be cr
 
 function Fields({ faults }: { readonly faults: FieldErrors }) {
   const drafts = fields();
-  const roles = rolesNow();
+  const roles = currentRoles();
   const bind = (name: FormField) => ({
     text: drafts[name],
     hint: hints[name],
@@ -179,7 +179,7 @@ function paste(text: string, at: string | undefined): boolean {
 function formNow(): Form {
   const drafts = fields();
   const form = byField((name) => drafts[name].value);
-  return { ...form, role: form.role.trim() || (rolesNow()[0] ?? firstRole) };
+  return { ...form, role: form.role.trim() || (currentRoles()[0] ?? firstRole) };
 }
 
 function fieldErrors(form: Form, plan: FilePlan): FieldErrors {
@@ -216,7 +216,7 @@ async function prepareForm(form: Form): Promise<PreparedFile> {
       fileName: 'the form',
       // Treat the service as if a CLI command had created it, so that the first file that defines it becomes its owner.
       source: 'command',
-      ...(rolesNow().length === 0 ? { firstRole: form.role } : {}),
+      ...(currentRoles().length === 0 ? { firstRole: form.role } : {}),
     },
     notes: hasData && !mayMove ? [cannotMoveNote] : [],
   };
@@ -227,7 +227,7 @@ async function prepareForm(form: Form): Promise<PreparedFile> {
  * leases, which ensure that only one host uses the data at a time.
  */
 async function canMove({ name, role }: Form): Promise<boolean> {
-  const { hosts, roles } = await call('project/ground', { project: name.trim() });
+  const { hosts, roles } = await callApi('project/ground', { project: name.trim() });
   const able = roles.length === 0 ? hosts : hosts.filter((host) => host.roles.includes(role));
   return able.some(({ leaseFault }) => leaseFault === null);
 }

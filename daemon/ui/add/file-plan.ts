@@ -6,7 +6,7 @@ import { signal } from '@preact/signals';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
 import type { ApplyAnswer } from '../../answers/desired.ts';
-import { ApiError, call } from '../data/api.ts';
+import { ApiError, callApi } from '../data/api.ts';
 import { applyReviewedPlan, isStale } from '../actions/execute.ts';
 import type { Params } from '../client/api.ts';
 
@@ -96,7 +96,7 @@ export class FilePlan {
       const onProgress = (text: string): void => void (this.progress.value = text);
       await brought.send?.(onProgress);
       const act = (more: object): Promise<ApplyAnswer> =>
-        call(operation, { ...brought.params, ...more }, { onProgress });
+        callApi(operation, { ...brought.params, ...more }, { onProgress });
       try {
         return await inFile(brought, applyReviewedPlan(shown.answer.plan, act));
       } catch (error) {
@@ -132,7 +132,7 @@ function withOptions<File extends PreparedFile>(file: File, more: ApplyOptions):
 
 function dryRun(brought: PreparedFile): Promise<ApplyAnswer> {
   const params = { ...brought.params, dryRun: true };
-  return inFile(brought, call(brought.operation ?? 'desired/apply', params));
+  return inFile(brought, callApi(brought.operation ?? 'desired/apply', params));
 }
 
 function inFile<T>(brought: PreparedFile, answer: Promise<T>): Promise<T> {

@@ -3,7 +3,7 @@ import { composeFieldPath } from '../../commands/views/compose-field-names.ts';
 import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer } from '../../answers/desired.ts';
 import { missingPermission } from '../data/permissions.ts';
-import { notifyFailure, notice } from '../actions/action.ts';
+import { notifyFailure, actionNotice } from '../actions/action.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { Paragraph, Paragraphs, Problem, Warning, Warnings } from '../parts/status.tsx';
 import { formatValue } from '../parts/format.ts';
@@ -62,7 +62,7 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
   const apply = async (): Promise<void> => {
     const answer = await plan.apply();
     if (answer !== null) {
-      notice.value = { text: done, hash: answer.hash };
+      actionNotice.value = { text: done, hash: answer.hash };
       forget();
       if (!lifetime.aborted) leave(answer);
     } else if (lifetime.aborted) {

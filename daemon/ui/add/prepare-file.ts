@@ -4,7 +4,7 @@
  */
 import { isComposeText } from '../../compose/compose-text.ts';
 import { readProject, type ComposeClient } from '../../compose/read-project.ts';
-import { call, type SendInput } from '../data/api.ts';
+import { callApi, type SendInput } from '../data/api.ts';
 import { ExtraFiles, type ExtraFile } from '../../compose/extra-files.ts';
 import { nameOf, type PreparedFile } from './file-plan.ts';
 import { base64 } from '../data/bytes.ts';
@@ -44,7 +44,7 @@ export interface Choices {
 const commandSource = 'command';
 
 /** The Compose code checks its parameters itself, against the same definitions. */
-export const composeCall: ComposeClient['call'] = (name, params) => call(name, params as never);
+export const composeCall: ComposeClient['call'] = (name, params) => callApi(name, params as never);
 
 /** Prepares an edited Compose file for applying. `was` is the project's Compose file before the edit. */
 export async function prepareEditedFile(
@@ -118,7 +118,7 @@ async function upload(hash: string, archive: Uint8Array): Promise<void> {
   const onOpen = (send: SendInput): void => {
     feed(send).catch((error: unknown) => ending.abort(error));
   };
-  await call('file/put', { hash }, { signal, onOpen });
+  await callApi('file/put', { hash }, { signal, onOpen });
 }
 
 /**
@@ -130,10 +130,10 @@ export async function checkImages({
   looks,
 }: Pick<ProjectImages, 'builds' | 'looks'>): Promise<Pick<Params<'desired/apply'>, 'looks'>> {
   if (builds.length > 0) {
-    const held = new Set((await call('image/ls', {})).map(({ reference }) => reference));
+    const held = new Set((await callApi('image/ls', {})).map(({ reference }) => reference));
     const left = builds.filter(({ image }) => !held.has(image));
     const asked = left.filter(({ isFallback }) => isFallback).map(({ image }) => image);
-    const found = asked.length === 0 ? [] : (await call('image/find', { images: asked })).found;
+    const found = asked.length === 0 ? [] : (await callApi('image/find', { images: asked })).found;
     const known = new Set(found.map(({ image }) => image));
     const missing = left.filter(({ image }) => !known.has(image));
     if (missing.length > 0)

@@ -48,7 +48,7 @@ export interface Hooks<Sent = unknown> extends Omit<CallOptions, 'onCall' | 'onH
 const api = makeApi({ base: root, token: () => session.peek()?.token ?? null });
 
 /** Calls an operation. Throws ApiError, or the abort reason of `signal`. */
-export async function call<Name extends Operation, Given>(
+export async function callApi<Name extends Operation, Given>(
   name: Name,
   params: ExactParams<Name, Given>,
   hooks: Hooks<Message<Name>> = {},
@@ -68,10 +68,10 @@ export async function call<Name extends Operation, Given>(
   } catch (error) {
     const confirmedData = await confirmDataChange(error);
     if (confirmedData !== null)
-      return await call<Name, Given>(name, params, { ...hooks, confirmedData });
+      return await callApi<Name, Given>(name, params, { ...hooks, confirmedData });
     const confirmation = await confirmChainWarning(error);
     if (confirmation === null) throw error;
-    return await call<Name, Given>(name, { ...params, ...confirmation }, hooks);
+    return await callApi<Name, Given>(name, { ...params, ...confirmation }, hooks);
   }
 }
 

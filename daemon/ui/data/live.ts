@@ -3,7 +3,7 @@
  * received. It pauses while the tab is hidden.
  */
 import { effect, signal } from '@preact/signals';
-import { ApiError, call } from './api.ts';
+import { ApiError, callApi } from './api.ts';
 import { isPageActive } from './visibility.ts';
 import { syncClock } from './clock.ts';
 import { forgetInstances, applyMessage } from './store.ts';
@@ -55,7 +55,7 @@ async function follow(wanted: Scope, signal: AbortSignal): Promise<void> {
   for (let attempts = 0; !signal.aborted; attempts++) {
     let isFirst = true;
     try {
-      await call('cluster/live', mark === undefined ? wanted : { ...wanted, after: mark }, {
+      await callApi('cluster/live', mark === undefined ? wanted : { ...wanted, after: mark }, {
         signal,
         idleMsMax: silenceMsMax,
         onData: (message) => {

@@ -4,7 +4,7 @@
  */
 import { effect, signal, computed } from '@preact/signals';
 import { retryUntilSuccess } from './requests.ts';
-import { call } from './api.ts';
+import { callApi } from './api.ts';
 import { session } from './session.ts';
 import type { WhoAnswer } from '../../answers/cluster.ts';
 import { selectedEnv, selectEnv } from './environment.ts';
@@ -30,7 +30,7 @@ effect(() => {
 });
 
 async function loadPermissions(signal: AbortSignal): Promise<void> {
-  const ask = () => call('operator/whoami', {}, { signal });
+  const ask = () => callApi('operator/whoami', {}, { signal });
   const own = await retryUntilSuccess(ask, signal, (text) => (identityProblem.value = text));
   // An operator of one other environment starts there.
   const [only, ...others] = new Set(own?.rights?.map(({ env }) => env));

@@ -1,10 +1,10 @@
 /** Hooks for the requests of a component, for data that the live stream does not include. */
 import { signal, useComputed, useSignal, type ReadonlySignal } from '@preact/signals';
 import { useMemo, useEffect } from 'preact/hooks';
-import { ApiError, call, type Operation, type ExactParams, type Answer } from './api.ts';
+import { ApiError, callApi, type Operation, type ExactParams, type Answer } from './api.ts';
 import { hasEnded } from './session.ts';
 import { nowMs } from './clock.ts';
-import { notice } from '../actions/action.ts';
+import { actionNotice } from '../actions/action.ts';
 
 /** The delays between retries. The last one is used for all further attempts. */
 const retryDelaysMs = [500, 1_000, 2_000, 5_000, 15_000, 30_000] as const;
@@ -34,7 +34,7 @@ export function useAnswer<Name extends Operation, Given>(
   );
   const load = async (ended: AbortSignal): Promise<void> => {
     if (params === null || isOut) return;
-    const ask = () => call<Name, Given>(name, params, { signal: ended });
+    const ask = () => callApi<Name, Given>(name, params, { signal: ended });
     const data = await retryUntilSuccess(ask, ended, (text) => (problem.value = text));
     if (data === null) return;
     answer.value = data;
@@ -97,7 +97,7 @@ export function usePolled<Name extends Operation, Given>(
   because = '',
 ): Polled<Answer<Name>> {
   const period = useComputed(() => Math.floor(nowMs.value / intervalMs));
-  const refresh = `${period.value} ${notice.value?.hash ?? notice.value?.text} ${because}`;
+  const refresh = `${period.value} ${actionNotice.value?.hash ?? actionNotice.value?.text} ${because}`;
   const { answer, problem } = useAnswer<Name, Given>(name, params, refresh);
   return { data: answer.value, problem: problem.value, refresh };
 }

@@ -54,7 +54,7 @@ export function openFindings(): readonly Finding[] {
   return store.findings.all().filter(({ acknowledged }) => acknowledged === null);
 }
 
-export function rolesNow(): readonly string[] {
+export function currentRoles(): readonly string[] {
   return [...new Set(store.hosts.all().flatMap((host) => host.roles))].toSorted();
 }
 

@@ -4,7 +4,7 @@
  * runs.
  */
 import { signal } from '@preact/signals';
-import { ApiError, call } from './api.ts';
+import { ApiError, callApi } from './api.ts';
 import { importDrafts } from './drafts.ts';
 import { page } from './base-path.ts';
 import { begin, beginDisplay, session } from './session.ts';
@@ -46,7 +46,7 @@ async function redeem(code: string): Promise<void> {
   isRedeemingCode.value = true;
   loginCodeError.value = null;
   try {
-    begin(await call('operator/redeem', { code }));
+    begin(await callApi('operator/redeem', { code }));
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     loginCodeError.value = error.message;

@@ -6,7 +6,7 @@ import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { isRedeemingCode, loginCodeError } from '../data/url-fragment.ts';
-import { ApiError, call } from '../data/api.ts';
+import { ApiError, callApi } from '../data/api.ts';
 import { begin, hasEnded, lastOperator } from '../data/session.ts';
 import { focus } from '../parts/view-focus.ts';
 import { Problem } from '../parts/status.tsx';
@@ -33,7 +33,7 @@ function useLogin() {
     const name = operator.value.trim();
     try {
       const given = { passphrase: passphrase.value, ...(name === '' ? {} : { operator: name }) };
-      begin(await call('operator/login', { ...given, code: code.value }));
+      begin(await callApi('operator/login', { ...given, code: code.value }));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       code.value = '';
@@ -106,7 +106,7 @@ export function Enrollment({ code }: { readonly code: string }) {
   const [passphrase, repeated] = [useSignal(''), useSignal('')];
   const { problem, isBusy, attempt } = useRequest();
   const enroll = async (): Promise<void> => {
-    begin(await call('operator/enter', { code, passphrase: passphrase.value }));
+    begin(await callApi('operator/enter', { code, passphrase: passphrase.value }));
     location.reload();
   };
   const isSame = repeated.value === passphrase.value;

@@ -1,5 +1,5 @@
 /** Fetches and streams the logs of a service or instance from the API. */
-import { ApiError, call } from '../data/api.ts';
+import { ApiError, callApi } from '../data/api.ts';
 import type { LogSource, MissingOutput } from './feed.ts';
 import { pageOf, type LogRow } from './rows.ts';
 import type { Message, Params } from '../client/api.ts';
@@ -44,7 +44,7 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
       else if (isRow(message)) onRow(message);
     });
     const options = { signal, idleMsMax: silenceMsMax, onOpen: onBegin, onData };
-    await call('service/logs', { ...paramsOf(choice), ...span }, options).catch(ignoreNotFound);
+    await callApi('service/logs', { ...paramsOf(choice), ...span }, options).catch(ignoreNotFound);
   };
   // An earlier run of the container produces no new output, so there is nothing to stream.
   return attempt !== null && attempt > 0 ? { past } : { past, follow };
@@ -71,7 +71,7 @@ export async function readPast(
     if (isRow(message)) rows.push(message);
   });
   const options = { signal, idleMsMax: pageMsMax, onData };
-  const { failed } = await call('service/logs', { ...paramsOf(choice), ...span }, options);
+  const { failed } = await callApi('service/logs', { ...paramsOf(choice), ...span }, options);
   return { rows, missing: failed };
 }
 

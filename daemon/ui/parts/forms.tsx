@@ -23,12 +23,12 @@ export function bound(text: Signal<string>) {
 }
 
 /** Returns the trimmed text of a field, or undefined to omit the parameter if the field is empty. */
-export function optional(text: Signal<string>): string | undefined {
+export function optionalText(text: Signal<string>): string | undefined {
   return text.value.trim() || undefined;
 }
 
 /** Returns the items of a field, which spaces or commas separate. */
-export function wordsOf(text: Signal<string>): string[] {
+export function splitItems(text: Signal<string>): string[] {
   return text.value.split(/[\s,]+/).filter(Boolean);
 }
 

@@ -4,7 +4,7 @@
  */
 import { useSignal, type Signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { ApiError, call, type SendInput } from '../data/api.ts';
+import { ApiError, callApi, type SendInput } from '../data/api.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { sleep, useAbortable } from '../data/requests.ts';
 import { ShellInput } from '../shell/input.ts';
@@ -165,7 +165,7 @@ async function runShell(
   };
   let heldBytes = 0;
   try {
-    const { exitCode } = await call('service/exec', params, {
+    const { exitCode } = await callApi('service/exec', params, {
       signal,
       onOpen: (send) => {
         opened.resolve(send);

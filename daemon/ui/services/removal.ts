@@ -2,8 +2,8 @@
  * The actions that remove a service or a whole project. Data is never deleted, and the confirmation dialog lists what
  * is kept.
  */
-import { confirmAction, notice } from '../actions/action.ts';
-import { ApiError, call } from '../data/api.ts';
+import { confirmAction, actionNotice } from '../actions/action.ts';
+import { ApiError, callApi } from '../data/api.ts';
 import { at, go } from '../route.ts';
 import type { Details } from './details.ts';
 import { exportService, emptyFile } from './export-service.ts';
@@ -15,11 +15,11 @@ export async function askToRemove(details: Details): Promise<void> {
   try {
     const [was, storage, volumes] = await Promise.all([
       exportService(name),
-      call('storage/ls', {}),
-      call('volume/ls', {}),
+      callApi('storage/ls', {}),
+      callApi('volume/ls', {}),
     ]);
     if (was === null) {
-      notice.value = { text: `${name} has already been removed`, hash: null };
+      actionNotice.value = { text: `${name} has already been removed`, hash: null };
       return;
     }
     confirmAction({
@@ -45,9 +45,9 @@ export async function askToRemoveAll(source: string): Promise<void> {
   const params = { source, fileName: source, text: emptyFile, prune: true, overwrite: true };
   try {
     const [{ pruned }, storage, volumes] = await Promise.all([
-      call('desired/apply', { ...params, dryRun: true }),
-      call('storage/ls', {}),
-      call('volume/ls', {}),
+      callApi('desired/apply', { ...params, dryRun: true }),
+      callApi('storage/ls', {}),
+      callApi('volume/ls', {}),
     ]);
     confirmAction({
       title: `Remove project ${name}`,
@@ -66,5 +66,5 @@ export async function askToRemoveAll(source: string): Promise<void> {
 function reportFailure(name: string, error: unknown): void {
   if (!(error instanceof ApiError)) throw error;
   const text = `Could not remove ${name}: ${error.message}`;
-  notice.value = { text, hash: null, isProblem: true };
+  actionNotice.value = { text, hash: null, isProblem: true };
 }

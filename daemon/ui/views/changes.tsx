@@ -9,7 +9,7 @@ import type { ConflictRow } from '../../answers/history.ts';
 import { ActionButton, OperatorButton, Button } from '../parts/buttons.tsx';
 import type { Action } from '../actions/action.ts';
 import { remedyFor } from '../actions/recommended.ts';
-import { call, ApiError, type Answer } from '../data/api.ts';
+import { callApi, ApiError, type Answer } from '../data/api.ts';
 import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
@@ -54,7 +54,7 @@ function PendingPlan({ steps }: { readonly steps: number }) {
   const plan = useSignal<PlanAnswer | null>(null);
   const { problem, isBusy, attempt } = useRequest();
   const loadPlan = async (): Promise<void> => {
-    plan.value = await call('plan/show', {});
+    plan.value = await callApi('plan/show', {});
   };
   useEffect(() => void attempt(loadPlan), [steps]);
   const approval = plan.value?.approval;
@@ -62,8 +62,8 @@ function PendingPlan({ steps }: { readonly steps: number }) {
     attempt(async () => {
       if (plan.value === null) return;
       try {
-        if (approval === undefined) await call('plan/apply', { id: plan.value.id });
-        else await call('plan/approve', { id: approval.id });
+        if (approval === undefined) await callApi('plan/apply', { id: plan.value.id });
+        else await callApi('plan/approve', { id: approval.id });
       } catch (error) {
         // The first of two approvals was recorded, which the reloaded plan shows.
         if (!(error instanceof ApiError && error.code === 'APPROVAL_NEEDED')) throw error;
@@ -145,7 +145,7 @@ function Recommendations() {
     progress.value = 'Analyzing…';
     await attempt(async () => {
       const onProgress = (text: string): void => void (progress.value = text);
-      found.value = (await call('plan/advise', {}, { onProgress })).recommendations;
+      found.value = (await callApi('plan/advise', {}, { onProgress })).recommendations;
     });
     progress.value = null;
   };

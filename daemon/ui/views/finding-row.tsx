@@ -1,6 +1,6 @@
 /** One row of the "Needs attention" table: a problem, its age, the last log line and the suggested fix. */
 import type { Finding } from '../../answers/finding.ts';
-import { call } from '../data/api.ts';
+import { callApi } from '../data/api.ts';
 import { useLoaded, useRequest } from '../data/requests.ts';
 import { store } from '../data/store.ts';
 import { isEnd } from '../log/rows.ts';
@@ -30,7 +30,7 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
   const service = objects[0]?.kind === 'service' ? objects[0] : undefined;
   const isOpen = route.value.query.get('log') === finding.id;
   const place = linkFor(finding);
-  const acknowledge = (): void => void attempt(() => call('alert/ack', { id: finding.id }));
+  const acknowledge = (): void => void attempt(() => callApi('alert/ack', { id: finding.id }));
   return (
     <Row
       class={acknowledged === null ? '' : 'seen'}

@@ -18,7 +18,7 @@ import {
 import { useInstancesOf } from '../data/live.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { size, shortenCause, sentence } from '../parts/format.ts';
-import { store, rolesNow } from '../data/store.ts';
+import { store, currentRoles } from '../data/store.ts';
 import { Age, ago } from '../parts/age.tsx';
 import { Badge, Paragraph, Reason, Warning, WorkBadge } from '../parts/status.tsx';
 import { Card, PageHead, Table } from '../parts/page.tsx';
@@ -270,7 +270,7 @@ function HostAddress({ name }: { readonly name: string }) {
 function HostRoles({ host }: { readonly host: LiveHost }) {
   const added = useSignal('');
   const used = store.services.all().map(({ role }) => role);
-  const known = [...new Set([...used, ...rolesNow()])].toSorted();
+  const known = [...new Set([...used, ...currentRoles()])].toSorted();
   const submit = (): void => closeAndConfirm(addRole(host.name, added.value.trim()));
   return (
     <Dialog title={`Roles of ${host.name}`} onClose={closeDialog}>

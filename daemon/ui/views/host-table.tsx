@@ -3,7 +3,7 @@ import { count } from '../../../crdt/listed.ts';
 import type { LiveHost } from '../../answers/live.ts';
 import type { LoadSeries, HostLoadAnswer } from '../../answers/load.ts';
 import { sleep, useAbortable } from '../data/requests.ts';
-import { ApiError, call } from '../data/api.ts';
+import { ApiError, callApi } from '../data/api.ts';
 import { size } from '../parts/format.ts';
 import { store } from '../data/store.ts';
 import { Table } from '../data/table.ts';
@@ -122,7 +122,7 @@ function useHostUsage(names: readonly string[]): void {
 
 async function refresh(host: string, signal: AbortSignal): Promise<void> {
   try {
-    const usage = await call('host/load', { host }, { signal, idleMsMax: timeoutMs });
+    const usage = await callApi('host/load', { host }, { signal, idleMsMax: timeoutMs });
     hostUsage.take({ [host]: usage }, [], false);
   } catch (error) {
     if (signal.aborted) return;

@@ -3,9 +3,9 @@ import { useSignal } from '@preact/signals';
 import { formatInviteProgress } from '../../commands/views/format-invite-progress.ts';
 import type { InviteAnswer, InvitedHost } from '../../answers/invite.ts';
 import { Problem, StatusIcon, Warning, Warnings } from '../parts/status.tsx';
-import { Field, bound, submitting, wordsOf, Switch } from '../parts/forms.tsx';
+import { Field, bound, submitting, splitItems, Switch } from '../parts/forms.tsx';
 import { useAnswer, useEditableList, usePolled, useRequest } from '../data/requests.ts';
-import { call } from '../data/api.ts';
+import { callApi } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { draft } from '../data/drafts.ts';
 import { duration, capitalizeMessage } from '../parts/format.ts';
@@ -41,10 +41,10 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
   const { answer } = useAnswer('role/ls', {});
   const known = (answer.value ?? []).filter(({ exists }) => exists).map(({ name }) => name);
   const make = async (): Promise<void> => {
-    const given = { roles: wordsOf(roles), uses: Number(uses.value) };
+    const given = { roles: splitItems(roles), uses: Number(uses.value) };
     const hold = isHeld.value && { hold: true };
     const witness = isWitness.value && { witness: true, roles: [] };
-    onMade(await call('invite/create', { ...given, ...hold, ...witness }));
+    onMade(await callApi('invite/create', { ...given, ...hold, ...witness }));
   };
   return (
     <form class="card form" onSubmit={submitting(() => attempt(make))}>
@@ -143,7 +143,7 @@ const tones: Readonly<Record<InvitedHost['step'], Tone>> = {
 
 /** Lists the active invitations. The list reloads when `newest`, the ID of the most recently created one, changes. */
 function Invitations({ newest }: { readonly newest: string | null }) {
-  const { list, problem, change } = useEditableList(() => call('invite/ls', {}), newest);
+  const { list, problem, change } = useEditableList(() => callApi('invite/ls', {}), newest);
   const open = (list ?? []).filter(
     ({ state, expiresAt }) => state === 'open' && Date.parse(expiresAt) > nowMs.value,
   );
@@ -161,7 +161,7 @@ function Invitations({ newest }: { readonly newest: string | null }) {
           Actions: (
             <OperatorButton
               aria-label={`Revoke ${row.id.slice(0, 8)}`}
-              onClick={() => change(() => call('invite/revoke', { id: row.id }))}
+              onClick={() => change(() => callApi('invite/revoke', { id: row.id }))}
             >
               Revoke
             </OperatorButton>

@@ -1,7 +1,7 @@
 /** Lists the logins on all hosts, and revokes them. */
 import { Card, Table } from '../parts/page.tsx';
 import { useEditableList } from '../data/requests.ts';
-import { call } from '../data/api.ts';
+import { callApi } from '../data/api.ts';
 import { Problem } from '../parts/status.tsx';
 import type { LoginRow } from '../../answers/operator.ts';
 import { session } from '../data/session.ts';
@@ -11,7 +11,7 @@ import { nowMs } from '../data/clock.ts';
 import { Button } from '../parts/buttons.tsx';
 
 export function Logins() {
-  const { list, problem, change } = useEditableList(() => call('operator/logins', {}));
+  const { list, problem, change } = useEditableList(() => callApi('operator/logins', {}));
   const { logins = [], unheard = [] } = list ?? {};
   const sorted = logins.toSorted((a, b) => Number(isThisPage(b)) - Number(isThisPage(a)));
   return (
@@ -20,7 +20,9 @@ export function Logins() {
       <Problem text={problem} />
       {list === null && problem === null && <p class="muted">Loading…</p>}
       <Table label="Sessions" rows={sorted} by={['id', 'host']}>
-        {(login) => loginCells(login, (id) => change(() => call('operator/logout', { login: id })))}
+        {(login) =>
+          loginCells(login, (id) => change(() => callApi('operator/logout', { login: id })))
+        }
       </Table>
       {unheard.map(({ host, reason }) => (
         <p key={host} class="muted">

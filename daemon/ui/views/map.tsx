@@ -4,7 +4,7 @@ import type { MapAnswer, MapBox } from '../../answers/map.ts';
 import { boxShapes, headerShapes, laneShapes } from '../../map/scene.ts';
 import { selectionOf } from '../../map/selection.ts';
 import { fittedLength, type Shape } from '../../map/shapes.ts';
-import { call } from '../data/api.ts';
+import { callApi } from '../data/api.ts';
 import { useLoaded, useRequest } from '../data/requests.ts';
 import { save, fromBase64 } from '../data/bytes.ts';
 import { store } from '../data/store.ts';
@@ -29,7 +29,7 @@ export default function ClusterMap() {
   const selected = query.get('box');
   const load = async (signal: AbortSignal): Promise<MapAnswer | null> => {
     const asked = { lane: lane ?? undefined, select: selected ?? undefined };
-    const answer = await call('cluster/map', asked, { signal });
+    const answer = await callApi('cluster/map', asked, { signal });
     return 'boxes' in answer ? answer : null;
   };
   const { data: map, problem: loadError } = useLoaded(load, [seen.value, lane, selected]);
@@ -175,7 +175,7 @@ function Shapes({ shapes }: { readonly shapes: readonly Shape[] }) {
 }
 
 async function download(cluster: string): Promise<void> {
-  const file = await call('cluster/map', { format: 'pdf' });
+  const file = await callApi('cluster/map', { format: 'pdf' });
   if (!('base64' in file)) return;
   const bytes = fromBase64(file.base64);
   save(`${cluster}.pdf`, new Blob([bytes], { type: 'application/pdf' }));

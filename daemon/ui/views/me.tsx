@@ -1,7 +1,7 @@
 /** The account page, with the sessions on all hosts, wall displays and browser preferences. */
 import { useSignal } from '@preact/signals';
 import type { DisplayAnswer, DisplayRow } from '../../answers/cluster.ts';
-import { ApiError, call } from '../data/api.ts';
+import { ApiError, callApi } from '../data/api.ts';
 import { selectedEnv } from '../data/environment.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../parts/format.ts';
@@ -56,7 +56,7 @@ function Preferences() {
 /** Logs out and clears the browser's state, even if the host is unreachable. In that case the token expires on its own. */
 async function logOut(): Promise<void> {
   try {
-    await call('operator/logout', {});
+    await callApi('operator/logout', {});
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
   }
@@ -68,14 +68,14 @@ async function logOut(): Promise<void> {
  * login until the display is removed.
  */
 function Displays() {
-  const { list, problem, change } = useEditableList(() => call('display/ls', {}));
+  const { list, problem, change } = useEditableList(() => callApi('display/ls', {}));
   const made = useSignal<DisplayAnswer | null>(null);
   const name = useSignal('');
   const add = async (): Promise<void> => {
-    made.value = await call('display/add', { name: name.value.trim() });
+    made.value = await callApi('display/add', { name: name.value.trim() });
     name.value = '';
   };
-  const remove = (row: DisplayRow): void => change(() => call('display/rm', { name: row.name }));
+  const remove = (row: DisplayRow): void => change(() => callApi('display/rm', { name: row.name }));
   return (
     <Card id="displays" title="Wall displays" class="form">
       <p class="muted">

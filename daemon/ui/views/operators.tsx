@@ -8,9 +8,16 @@ import { Badge } from '../parts/status.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { formatRights } from '../parts/format.ts';
 import { useSignal } from '@preact/signals';
-import { wordsOf, optional, showOnce, RequestForm, Field, SelectField } from '../parts/forms.tsx';
-import { call } from '../data/api.ts';
-import { notice } from '../actions/action.ts';
+import {
+  splitItems,
+  optionalText,
+  showOnce,
+  RequestForm,
+  Field,
+  SelectField,
+} from '../parts/forms.tsx';
+import { callApi } from '../data/api.ts';
+import { actionNotice } from '../actions/action.ts';
 import { store, cluster } from '../data/store.ts';
 import { composeProjectOf } from '../services/list-order.ts';
 
@@ -64,19 +71,19 @@ function PermissionForm({ operator }: { readonly operator?: string }) {
   const save = async (): Promise<void> => {
     const scope =
       right.value === 'project'
-        ? { right: 'operator' as const, projects: wordsOf(projects) }
+        ? { right: 'operator' as const, projects: splitItems(projects) }
         : { right: right.value };
-    const params = { name: name.value.trim(), env: optional(env), ...scope };
+    const params = { name: name.value.trim(), env: optionalText(env), ...scope };
     if (operator === undefined) {
-      const { code } = await call('operator/add', params);
+      const { code } = await callApi('operator/add', params);
       const about = `Send this link privately. With it, ${params.name} chooses a passphrase within a day.`;
       showOnce(
         `Invitation for ${params.name}`,
         about,
         `${location.origin}${page}#${new URLSearchParams({ enroll: code })}`,
       );
-    } else await call('operator/grant', params);
-    notice.value = {
+    } else await callApi('operator/grant', params);
+    actionNotice.value = {
       text: `${operator ? 'Changed the permissions of' : 'Invited'} ${params.name}`,
       hash: null,
     };
@@ -85,7 +92,7 @@ function PermissionForm({ operator }: { readonly operator?: string }) {
     <RequestForm
       title={operator ? `Grant to ${operator}` : 'Add operator'}
       word={operator ? 'Grant' : 'Create invitation'}
-      disabled={isLimited && wordsOf(projects).length === 0}
+      disabled={isLimited && splitItems(projects).length === 0}
       onSubmit={save}
     >
       {operator === undefined && <Field label="Name" text={name} placeholder="ben" />}

@@ -1,7 +1,7 @@
 /** The part of the account page that sets up the second factor, and lets admins require or reset it. */
 import { useSignal } from '@preact/signals';
 import type { TotpSetup, TotpStatus } from '../../answers/operator.ts';
-import { call } from '../data/api.ts';
+import { callApi } from '../data/api.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { useEditableList } from '../data/requests.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
@@ -11,7 +11,7 @@ import { Card, Table } from '../parts/page.tsx';
 import { Button } from '../parts/buttons.tsx';
 
 export function SecondFactor({ operator }: { readonly operator: string }) {
-  const { list, problem, change } = useEditableList(() => call('totp/status', {}));
+  const { list, problem, change } = useEditableList(() => callApi('totp/status', {}));
   const [passphrase, code, recovery] = [useSignal(''), useSignal(''), useSignal('')];
   const made = useSignal<TotpSetup | null>(null);
   const own = list?.operators.find(({ name }) => name === operator);
@@ -19,13 +19,13 @@ export function SecondFactor({ operator }: { readonly operator: string }) {
   const submit = async (): Promise<void> => {
     const given = { passphrase: passphrase.value, code: code.value };
     if (isOn) {
-      await call('totp/disable', given);
+      await callApi('totp/disable', given);
       recovery.value = '';
     } else if (made.value === null) {
-      made.value = await call('totp/prepare', { passphrase: given.passphrase });
+      made.value = await callApi('totp/prepare', { passphrase: given.passphrase });
       return;
     } else {
-      const { recoveryCodes } = await call('totp/enable', { ...given, setup: made.value.setup });
+      const { recoveryCodes } = await callApi('totp/enable', { ...given, setup: made.value.setup });
       recovery.value = recoveryCodes.join('\n');
     }
     [made.value, passphrase.value, code.value] = [null, '', ''];
@@ -101,7 +101,8 @@ interface PolicyProps extends TotpStatus {
 
 function Policy({ required, operators, change }: PolicyProps) {
   const reset = (name: string): void => {
-    if (confirm(`Remove the second factor of ${name}?`)) change(() => call('totp/reset', { name }));
+    if (confirm(`Remove the second factor of ${name}?`))
+      change(() => callApi('totp/reset', { name }));
   };
   return (
     <>
@@ -114,7 +115,7 @@ function Policy({ required, operators, change }: PolicyProps) {
             ['admins', 'Admins'],
             ['all', 'All operators'],
           ]}
-          onChange={(who) => change(() => call('totp/require', { who }))}
+          onChange={(who) => change(() => callApi('totp/require', { who }))}
         />
       </label>
       <Table label="Second factors" rows={operators} by="name">

@@ -1,10 +1,8 @@
 /** Implements `trellis account add`. Keys are checked here first, so that a private key is never sent anywhere. */
 import { decodeFile } from '../../../crdt/file/file-text.ts';
-import { callOperation, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
-import { readNamed } from '../../../daemon/sdk/cli-files.ts';
-import { ClusterError } from '../../../daemon/base/errors.ts';
 import { formatKey, parseKeys } from '../schema/keys.ts';
+import { ClusterError } from '../../../daemon/sdk/basics.ts';
+import { callOperation, printAnswer, readNamed, type Run } from '../../../daemon/sdk/cli.ts';
 
 export async function run(run: Run): Promise<number> {
   const { file, keys: typed = [], ...params } = run.params;
@@ -12,7 +10,7 @@ export async function run(run: Run): Promise<number> {
     ...(typed as readonly string[]).map((text) => checked('--key', text)),
     ...(typeof file === 'string' ? [await keysInFile(run, file)] : []),
   ];
-  show(run, await callOperation(run, { ...params, keys }));
+  printAnswer(run, await callOperation(run, { ...params, keys }));
   return 0;
 }
 

@@ -1,8 +1,7 @@
 /** Implements `trellis ssh`. */
 import { spawnSync } from 'node:child_process';
-import { callOperation } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
-import { ClusterError } from '../../../daemon/base/errors.ts';
+import { ClusterError } from '../../../daemon/sdk/basics.ts';
+import { callOperation, type Run } from '../../../daemon/sdk/cli.ts';
 
 const sshFailed = 255;
 

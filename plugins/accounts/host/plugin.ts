@@ -8,7 +8,6 @@ import { chmod, mkdir, readdir, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PluginError, type Plugin, type PluginContext, type ReconcileOutcome } from '../../api.ts';
 import { statOf } from '../../shared/managed-file.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { accountsTopic, versionOf } from '../schema/status.ts';
 import type { AccountFault, DesiredAccount } from '../schema/status.ts';
 import * as sshd from './sshd.ts';
@@ -16,7 +15,8 @@ import { setSudoers, sudoersFile, sudoersOf } from './sudo.ts';
 import { createUser, findUser, placeFile, hasLoginShell, isPasswordLocked } from './system.ts';
 import { ownKeysFile, setOwnKeys } from './user-keys.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { defineState, StateFile } from '../../../daemon/system/state.ts';
+import { defineState, StateFile } from '../../../daemon/sdk/system.ts';
+import { reasonOf } from '../../../daemon/sdk/basics.ts';
 
 export const accountsState = defineState({
   name: 'accounts.json',

@@ -5,11 +5,9 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readText } from '../../../daemon/system/atomic-file.ts';
-import { installCommand } from '../../../daemon/system/packages.ts';
-import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import { linesOf, outputOf, placeFile, type User } from './system.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { readText, installCommand, mustRunTool, runTool } from '../../../daemon/sdk/system.ts';
 
 export const keysDir = '/etc/ssh/trellis';
 export const dropInFile = '/etc/ssh/sshd_config.d/00-trellis.conf';

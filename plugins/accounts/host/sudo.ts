@@ -1,9 +1,8 @@
 /** Maintains the sudoers file of the accounts. */
-import { installCommand } from '../../../daemon/system/packages.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
 import { linesOf, outputOf, placeFile, findUser, hasLoginShell } from './system.ts';
 import type { DesiredAccount } from '../schema/status.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { installCommand, runTool } from '../../../daemon/sdk/system.ts';
 
 export const sudoersFile = '/etc/sudoers.d/trellis-accounts';
 

@@ -1,10 +1,9 @@
 /** Writes Trellis's own system files, and runs the programs that manage users. */
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { readText } from '../../../daemon/system/atomic-file.ts';
 import { driftOf, writeByRename } from '../../shared/managed-file.ts';
-import { runTool, type ToolResult } from '../../../daemon/system/tools.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { readText, runTool, type ToolResult } from '../../../daemon/sdk/system.ts';
 
 const header = '# Managed by Trellis, which overwrites changes. See `trellis account ls`.\n';
 

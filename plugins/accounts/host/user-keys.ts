@@ -6,7 +6,7 @@ import { resolve } from 'node:path';
 import { keysDir, type Settings } from './sshd.ts';
 import type { User } from './system.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { programOutput } from '../../../daemon/system/start-program.ts';
+import { programOutput } from '../../../daemon/sdk/system.ts';
 
 /** Ends each managed line. Unlike a pair of markers, it cannot enclose a line that someone else has added. */
 const mark = ' (managed by Trellis)';

@@ -4,28 +4,32 @@ import { createHash } from 'node:crypto';
 import { pointerOf, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { count } from '../../../crdt/listed.ts';
-import { removalPuts } from '../../../daemon/sdk/apply.ts';
-import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import {
-  askHosts,
-  callOf,
-  findHost,
-  handle,
-  selfHost,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, objectIds, type EditOptions } from '../../../daemon/sdk/edits.ts';
-import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import commands from '../commands.ts';
 import { formatKey, keyLabel, parseKeys, storedKeys, type PublicKey } from '../schema/keys.ts';
 import { accountsMax, isOnHost, namePattern, nameRule, type Account } from '../schema/kind.ts';
 import type { AccountRow } from './answers.ts';
 import { hostsWith, stateOn, waitForAccounts } from './hosts.ts';
-import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
-import { definedFields } from '../../../daemon/base/defined.ts';
+import {
+  ClusterError,
+  invalid,
+  definedFields,
+  type EditAnswer,
+} from '../../../daemon/sdk/basics.ts';
+import {
+  nodeOf,
+  askHosts,
+  callOf,
+  handle,
+  editAndPlan,
+  objectIds,
+  type Operation,
+  type OperationContext,
+  type ParamsOf,
+  type EditOptions,
+} from '../../../daemon/sdk/operations.ts';
+import { readTextOrEmpty } from '../../../daemon/sdk/system.ts';
+import { removalPuts } from '../../../daemon/sdk/daemon.ts';
+import { findHost, selfHost, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 
 const askMsMax = 5_000;
 

@@ -1,13 +1,12 @@
 /** Reads from the hosts' published status whether they have applied an account. */
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/base/errors.ts';
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { until } from '../../../daemon/sdk/operations.ts';
 import { isOnHost, type Account } from '../schema/kind.ts';
 import { accountsTopic, versionOf } from '../schema/status.ts';
 import type { AccountHost } from './answers.ts';
+import { ClusterError } from '../../../daemon/sdk/basics.ts';
+import { nodeOf, pollUntil, type OperationContext } from '../../../daemon/sdk/operations.ts';
+import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 
 /** Returns an account's state on a host. `account` is undefined if the host should not have it. */
 export function stateOn(
@@ -52,7 +51,7 @@ export async function waitForAccounts(
   const pending = (): readonly string[] => [
     ...new Set(states().flatMap(({ name, state }) => (state === 'pending' ? name : []))),
   ];
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => (pending().length === 0 ? true : null),
     timedOut: () => ({

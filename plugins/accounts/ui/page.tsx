@@ -1,27 +1,26 @@
 /** The Accounts view: who can log in to which hosts, with which SSH keys. */
 import { useSignal } from '@preact/signals';
+import type { AccountRow } from '../operations/answers.ts';
+import { parseKeys } from '../schema/keys.ts';
 import {
   ActionForm,
+  Field,
+  optionalText,
+  Switch,
   AdminAction,
   AdminButton,
-  Field,
-  optional,
-  Switch,
-  type Action,
-  type ActionCall,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { rolesNow, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import {
+  currentRoles,
+  usePolled,
   Badge,
+  Reason,
   Card,
   Empty,
   PageHead,
-  Reason,
   Table,
   withNote,
-} from '../../../daemon/sdk/ui-parts.ts';
-import type { AccountRow } from '../operations/answers.ts';
-import { parseKeys } from '../schema/keys.ts';
+  type Action,
+  type ActionCall,
+} from '../../../daemon/sdk/ui.ts';
 
 const pollIntervalMs = 5_000;
 
@@ -103,7 +102,7 @@ function AddDialog({ account }: { readonly account: string }) {
     name: name.value.trim(),
     keys: [text.value],
     sudo: sudo.value,
-    role: optional(role),
+    role: optionalText(role),
   };
   const done = `Updated the access of ${params.name}`;
   const action: Action = { title, call: 'account/add', params, word: 'Grant access', done };
@@ -120,7 +119,12 @@ function AddDialog({ account }: { readonly account: string }) {
       />
       {account === '' && (
         <>
-          <Field label="Role" text={role} choices={rolesNow()} hint="Leave empty for all hosts" />
+          <Field
+            label="Role"
+            text={role}
+            choices={currentRoles()}
+            hint="Leave empty for all hosts"
+          />
           <Switch word="Allow sudo without a password" isOn={sudo} />
         </>
       )}

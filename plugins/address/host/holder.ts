@@ -1,11 +1,10 @@
 /** Tracks one address on this host: tells keepalived when to yield it, and repeats the hook when necessary. */
 import { join } from 'node:path';
 import type { ItemFailure, PluginContext } from '../../api.ts';
-import { readText, writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { conflict } from '../../shared/network-rules.ts';
 import type { DesiredAddress } from '../schema/status.ts';
 import { hookSecondsMax, unitPrograms } from './keepalived.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
+import { readText, writeIfChanged, runTool } from '../../../daemon/sdk/system.ts';
 
 /** How long two hosts may hold an address before the daemon concludes that VRRP cannot resolve it. */
 const duplicateMsMax = 5_000;

@@ -1,8 +1,8 @@
 /** Generates keepalived's configuration and the script that it calls. No side effects. */
 import type { ProgramSpec } from '../../shared/managed-program.ts';
-import { keepDomainLine } from '../../../daemon/system/selinux.ts';
 import { unitWord, type UnitDirs } from '../../shared/unit.ts';
 import type { DesiredAddress } from '../schema/status.ts';
+import { keepDomainLine } from '../../../daemon/sdk/system.ts';
 
 export interface Instance extends DesiredAddress {
   /** The interface that carries VRRP. */

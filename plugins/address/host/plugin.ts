@@ -13,13 +13,10 @@ import type {
   RunningPlugin,
 } from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
-import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { hostError, hostFailure } from '../../shared/host-error.ts';
 import { interfaceAddresses, type InterfaceAddress } from '../../shared/interfaces.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
 import { conflict } from '../../shared/network-rules.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
-import { mustRunTool } from '../../../daemon/system/tools.ts';
 import type { UnitDirs } from '../../shared/unit.ts';
 import { addressTopic, type AddressStatus, type DesiredAddress } from '../schema/status.ts';
 import { Holder } from './holder.ts';
@@ -30,7 +27,8 @@ import {
   unitPrograms,
   type Instance,
 } from './keepalived.ts';
-import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
+import { writeIfChanged, mustRunTool, readTextOrEmpty } from '../../../daemon/sdk/system.ts';
+import { reasonOf } from '../../../daemon/sdk/basics.ts';
 
 const pollMs = 1_000;
 

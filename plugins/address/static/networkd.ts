@@ -5,11 +5,10 @@
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
-import { refuse } from '../../../daemon/base/errors.ts';
-import { readText, writeFileAtomic } from '../../../daemon/system/atomic-file.ts';
 import { checkVersion } from '../../shared/installation.ts';
-import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import { networkFile, type StaticSettings } from './network-file.ts';
+import { refuse } from '../../../daemon/sdk/basics.ts';
+import { readText, writeFileAtomic, mustRunTool, runTool } from '../../../daemon/sdk/system.ts';
 
 export const trialFile = '/run/systemd/network/00-trellis-trial.network';
 const unit = 'trellis-static-ip';

@@ -4,18 +4,15 @@ import { readHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
-import { ClusterError, invalid, refuse } from '../../../daemon/base/errors.ts';
-import { localAddresses } from '../../../daemon/sdk/network.ts';
-import { selfHost, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
-import { hostFactOf } from '../../../daemon/sdk/services.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { readText } from '../../../daemon/system/atomic-file.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
 import { defaultRouteInterfaces } from '../../shared/uplinks.ts';
 import type commands from '../commands.ts';
 import type { StaticIpAnswer } from '../commands.ts';
 import type { StaticSettings } from './network-file.ts';
 import * as networkd from './networkd.ts';
+import { ClusterError, invalid, refuse } from '../../../daemon/sdk/basics.ts';
+import type { OperationContext, HostTools, ParamsOf } from '../../../daemon/sdk/operations.ts';
+import { readText, runTool, localAddresses } from '../../../daemon/sdk/system.ts';
+import { selfHost, hostFactOf } from '../../../daemon/sdk/cluster.ts';
 
 type Given = ParamsOf<(typeof commands)['host static-ip']>;
 

@@ -1,8 +1,10 @@
 /** Implements `trellis adopt` and `trellis eject`. */
 import { resolve } from 'node:path';
 import { recordTable } from '../../../daemon/commands/layout.ts';
-import { askForConfirmation, callOperation, plainText, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
+import { askForConfirmation } from '../../../daemon/commands/confirm.ts';
+import { callOperation, printAnswer } from '../../../daemon/cli/show.ts';
+import { plainText } from '../../../daemon/commands/plain-text.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const { name, directory } = run.params;
@@ -19,7 +21,7 @@ export async function run(run: Run): Promise<number> {
         : 'interrupted: the original continues, unless the project has already started under Trellis; `trellis adopt` shows which',
     );
   }
-  show(run, await callOperation(run, params));
+  printAnswer(run, await callOperation(run, params));
   return 0;
 }
 

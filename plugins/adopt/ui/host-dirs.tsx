@@ -1,7 +1,9 @@
 /** Offers to import the host directories that pin a project. */
-import { AdminAction } from '../../../daemon/sdk/ui-actions.ts';
-import { hasPermission, usePolled, type ProjectProps } from '../../../daemon/sdk/ui-data.ts';
-import { Card, Table } from '../../../daemon/sdk/ui-parts.ts';
+import { AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
+import { hasPermission } from '../../../daemon/ui/data/permissions.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { Card, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export default function HostDirectories({ project }: ProjectProps) {
   return hasPermission('admin') ? <Directories project={project} /> : null;

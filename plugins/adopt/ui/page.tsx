@@ -1,14 +1,12 @@
 /** The view of the Docker Compose projects on the host that serves the page. */
 import { useSignal } from '@preact/signals';
-import {
-  ActionForm,
-  AdminButton,
-  Field,
-  Switch,
-  type Action,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { selectedEnv, usePolled, at } from '../../../daemon/sdk/ui-data.ts';
-import { PageHead, Table } from '../../../daemon/sdk/ui-parts.ts';
+import { ActionForm, Field, Switch } from '../../../daemon/ui/parts/forms.tsx';
+import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { selectedEnv } from '../../../daemon/ui/data/environment.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { at } from '../../../daemon/ui/route.ts';
+import { PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export default function Adopt() {
   if (selectedEnv === null) return <Candidates />;

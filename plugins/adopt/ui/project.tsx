@@ -1,11 +1,10 @@
 /** Shows on a project's page where it was adopted from, and how to move it out. */
-import { Card, Problem } from '../../../daemon/sdk/ui-parts.ts';
-import {
-  type ProjectProps,
-  useAnswer,
-  hasPermission,
-  selectedEnv,
-} from '../../../daemon/sdk/ui-data.ts';
+import { Card } from '../../../daemon/ui/parts/page.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { useAnswer } from '../../../daemon/ui/data/requests.ts';
+import { hasPermission } from '../../../daemon/ui/data/permissions.ts';
+import { selectedEnv } from '../../../daemon/ui/data/environment.ts';
 
 export default function Adoption({ project }: ProjectProps) {
   const { answer, problem } = useAnswer(

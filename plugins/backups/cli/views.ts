@@ -1,8 +1,6 @@
 /** Formats the output of the `repository` and `backup` commands. */
 import { count, listed } from '../../../crdt/listed.ts';
 import { recordTable } from '../../../daemon/commands/layout.ts';
-import { edited, type ViewContext } from '../../../daemon/sdk/commands.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { versionText } from '../data-version.ts';
 import type {
@@ -13,6 +11,9 @@ import type {
   TaskStatus,
 } from '../answers.ts';
 import { utcSecond } from '../../../daemon/base/timestamps.ts';
+import { editView } from '../../../daemon/commands/views/edits.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 
 const time = (at: string | null): string => (at === null ? '-' : utcSecond(Date.parse(at)));
 
@@ -62,7 +63,7 @@ export function initText({ isNew, host, warnings }: InitResult, { style }: ViewC
 
 export function addedText(data: EditAnswer & { repository?: InitResult }, context: ViewContext) {
   const first = data.repository === undefined ? [] : [initText(data.repository, context)];
-  return [...first, edited(data, context)].join('\n');
+  return [...first, editView(data, context)].join('\n');
 }
 
 export function backupText(made: BackupResult, { style }: ViewContext): string {

@@ -2,18 +2,6 @@
 import { listed } from '../../../crdt/listed.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import { findStorage } from '../../../daemon/sdk/storage.ts';
-import {
-  callOf,
-  handle,
-  reportStep,
-  runOn,
-  selfHost,
-  until,
-  type HostTools,
-  type ParamsOf,
-  notFound,
-} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { backupHostsOf, primariesOf } from '../../storage/service.ts';
@@ -33,6 +21,15 @@ import {
   type Task,
 } from '../tasks/status.ts';
 import { KeyedQueue } from '../../docker/queues.ts';
+import { findStorage } from '../../../daemon/health/state/replicas.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { reportStep } from '../../../daemon/operations/progress.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
 
 const listingsMax = 8;
 
@@ -91,7 +88,7 @@ function findTask(
   error: ClusterError,
 ) {
   const check = (): Task | null => tasksOf(nodeOf(context)).find(matches) ?? null;
-  return until(context, { timeoutMs: planWaitMs, check, timedOut: () => error });
+  return pollUntil(context, { timeoutMs: planWaitMs, check, timedOut: () => error });
 }
 
 function checkTask(context: OperationContext, env: string | undefined, name: string) {

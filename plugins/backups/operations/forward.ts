@@ -1,12 +1,13 @@
 /** Finds a host that can use a repository, for operations that any such host can run. */
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import { envMembers } from '../../../daemon/sdk/cluster.ts';
-import { nearestHost, runOn, type TypedCall } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { failure, problemOf } from '../restic/errors.ts';
 import type { ResticOptions } from '../restic/restic.ts';
 import { lacks, type Identity } from '../tasks/identity.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { nearestHost, runOn } from '../../../daemon/operations/find-host.ts';
+import type { TypedCall } from '../../../daemon/commands/call.ts';
 
 export function optionsOf(context: OperationContext): ResticOptions {
   let last = '';

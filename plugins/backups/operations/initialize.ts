@@ -2,14 +2,6 @@
 import type { HostView } from '../../../crdt/model.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import {
-  callOf,
-  findHost,
-  runOn,
-  selfHost,
-  type HostTools,
-} from '../../../daemon/sdk/operations.ts';
 import type { InitResult, RepositoryPresence } from '../answers.ts';
 import { resticCheck } from '../hooks.ts';
 import { failure, problemOf } from '../restic/errors.ts';
@@ -19,6 +11,12 @@ import { agentKey, loadActions } from '../tasks/agent.ts';
 import { hostNames } from '../tasks/identity.ts';
 import { deployedRepository, identityOf, tasksOf } from '../tasks/status.ts';
 import { callWithRepository, callWithSecrets, optionsOf } from './forward.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
 
 export interface InitRequest {
   readonly name: string;

@@ -6,11 +6,7 @@ import { tableOf } from '../../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { removalPuts } from '../../../daemon/sdk/apply.ts';
 import { invalid } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { editAndPlan, objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
-import { handle, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { RepositoryRow, TaskStatus } from '../answers.ts';
@@ -26,6 +22,13 @@ import {
 import { hostKeyError, isDirectory, locationError } from '../schema/location.ts';
 import { identityOf, taskStates } from '../tasks/status.ts';
 import { creationPuts } from '../../storage/service.ts';
+import { removalPuts } from '../../../daemon/operations/desired/remove-objects.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { tryDocument } from '../../../daemon/operations/edit-document.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
 
 const specSchema = z
   .record(z.string(), z.unknown())

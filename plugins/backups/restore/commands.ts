@@ -1,7 +1,7 @@
 /** `trellis backup restore`, and the operation that runs it on the storage's host. */
-import { command, section, typed } from '../../../daemon/sdk/commands.ts';
 import { dryRunFlag, mutation, stringFlag } from '../../../daemon/commands/flags.ts';
 import type { BackupRow } from '../answers.ts';
+import { command, section, typed } from '../../../daemon/commands/command.ts';
 
 export interface RestoreAnswer {
   /** The storage that receives the data. */

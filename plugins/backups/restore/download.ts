@@ -3,8 +3,6 @@ import { chmod, chown } from 'node:fs/promises';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import { findStorage } from '../../../daemon/sdk/storage.ts';
-import { reportStep, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { replicateReplaced, storageDataKey, type KeptData } from '../../storage/service.ts';
@@ -15,7 +13,11 @@ import { pauseOf } from '../tasks/status.ts';
 import type { restoreCommands } from './commands.ts';
 import { assertReplaceable } from './target.ts';
 import { bytesIn } from '../../../daemon/system/disk-usage.ts';
-import { forbidden } from '../../../daemon/sdk/operations.ts';
+import { findStorage } from '../../../daemon/health/state/replicas.ts';
+import { reportStep } from '../../../daemon/operations/progress.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { forbidden } from '../../../daemon/operations/environments/access.ts';
 
 const progressIntervalMs = 2_000;
 

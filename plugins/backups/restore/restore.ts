@@ -3,11 +3,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { servicesOn } from '../../../daemon/sdk/storage.ts';
-import { callOf, runOn, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import {
   primariesOf,
   stopStartCommands,
@@ -28,6 +24,14 @@ import {
 } from './target.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
 import { utcSecond } from '../../../daemon/base/timestamps.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { servicesOn } from '../../../daemon/health/state/replicas.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
 
 export async function restore(
   context: OperationContext,
@@ -97,7 +101,7 @@ async function move(
     node.self.host,
     callOf('lease/switch', { name, to: host.name, noWait: true }),
   );
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs: undefined,
     check: () => hasMoved() || null,
     timedOut: () =>

@@ -4,8 +4,6 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { refuse, ClusterError } from '../../../daemon/base/errors.ts';
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { findHost, notFound } from '../../../daemon/sdk/operations.ts';
 import {
   assertMayInitialize,
   awaitingStorage,
@@ -20,6 +18,10 @@ import { isDirectory } from '../schema/location.ts';
 import { lacks, unavailable, type Identity } from '../tasks/identity.ts';
 import { identityOf, type TaskState } from '../tasks/status.ts';
 import { utcSecond } from '../../../daemon/base/timestamps.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
 
 export interface Target {
   readonly host: HostView;

@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import type { Storage } from '../../../crdt/objects.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { secretSource, type PluginKey } from '../../api.ts';
 import { storageDataKey } from '../../storage/service.ts';
@@ -34,6 +33,7 @@ import {
   type Task,
   type TaskState,
 } from './status.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export const agentKey: PluginKey<BackupAgent> = 'backup-agent';
 /** The share of the data that a regular check reads back. */

@@ -3,7 +3,6 @@
  * their records, where the one with the latest time counts. See `lineage.ts` for its use.
  */
 import type { Storage } from '../../../crdt/objects.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { StorageView } from '../../storage/service.ts';
 import type { BackupRow } from '../answers.ts';
 import { formatDataVersion, type DataVersion } from '../data-version.ts';
@@ -11,6 +10,7 @@ import { failure } from '../restic/errors.ts';
 import { advanced, copyId, lineageOf, pauseReasonOf } from './lineage.ts';
 import type { TaskRecords } from './records.ts';
 import { baselineKey, baselineOf, pauseMessage, type TaskState } from './status.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 const unversioned = { epoch: 0, version: 0, host: '' };
 

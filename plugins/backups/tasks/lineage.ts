@@ -4,10 +4,10 @@
  */
 import type { StorageVersion, StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { reportsOn } from '../../../daemon/sdk/storage.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { failoverLagMsMax, primariesOf } from '../../storage/service.ts';
 import type { DataVersion } from '../data-version.ts';
+import { reportsOn } from '../../../daemon/health/state/replicas.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 /** What the primary reports about the origin of its data. Storage that is not replicated has epoch 0. */
 export interface Lineage

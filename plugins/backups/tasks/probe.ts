@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
 import type { HostContext } from '../../../daemon/process/plugin.ts';
-import { selfHost } from '../../../daemon/sdk/operations.ts';
 import { secretSource } from '../../api.ts';
 import { orNull } from '../../../daemon/base/system-calls.ts';
 import { problemOf } from '../restic/errors.ts';
@@ -14,6 +13,7 @@ import { isDirectory } from '../schema/location.ts';
 import { lacks, unavailable, type Identity, type IdentityRecord } from './identity.ts';
 import type { TaskRecords } from './records.ts';
 import { checkKey, identityOf } from './status.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
 
 const readEveryMs = 10_000;
 /** A mount whose server is down blocks for as long as it is. */

@@ -3,20 +3,20 @@ import { repositorySecretPrefix } from '../../../crdt/files/secrets.ts';
 import { useSignal, signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { call, type ProjectProps } from '../../../daemon/sdk/ui-data.ts';
+import type { BackupSettings } from '../../../crdt/objects.ts';
+import { defaultSchedule, defaultRetention } from '../../../crdt/kinds/backup.ts';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { actionNotice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { openDialog } from '../../../daemon/ui/parts/open-dialog.ts';
 import {
-  notice,
-  openDialog,
   RequestForm,
   Field,
   Switch,
-  optional,
-  type Action,
+  optionalText,
   ActionForm,
   SelectField,
-} from '../../../daemon/sdk/ui-actions.ts';
-import type { BackupSettings } from '../../../crdt/objects.ts';
-import { defaultSchedule, defaultRetention } from '../../../crdt/kinds/backup.ts';
+} from '../../../daemon/ui/parts/forms.tsx';
 
 export function RepositoryForm({ next }: { readonly next?: (name: string) => VNode }) {
   const [name, url, password] = [useSignal('offsite'), useSignal(''), useSignal('')];
@@ -26,20 +26,20 @@ export function RepositoryForm({ next }: { readonly next?: (name: string) => VNo
   const suffix = useMemo(() => Date.now().toString(36), []);
   const put = async (what: string, secretValue: string): Promise<string> => {
     const secret = `${repositorySecretPrefix}${what}-${suffix}`;
-    await call('secret/put', { name: secret, secretValue });
+    await callApi('secret/put', { name: secret, secretValue });
     return secret;
   };
   const add = async (): Promise<void> => {
     const s3 = `AWS_ACCESS_KEY_ID=${keyId.value.trim()}\nAWS_SECRET_ACCESS_KEY=${key.value.trim()}`;
     const credentials = kind === 's3' ? s3 : kind === 'sftp' ? `${key.value.trim()}\n` : null;
-    const { repository } = await call('repository/add', {
+    const { repository } = await callApi('repository/add', {
       name: name.value.trim(),
       url: url.value.trim(),
       cluster: cluster.value,
       passwordSecret: await put('password', password.value),
       ...(credentials !== null && { credentialsSecret: await put('credentials', credentials) }),
     });
-    notice.value = {
+    actionNotice.value = {
       text: [`Added repository ${name.value}`, ...(repository?.warnings ?? [])].join('; '),
       hash: null,
     };
@@ -112,8 +112,8 @@ export function ScheduleForm(props: ScheduleProps) {
       ? undefined
       : {
           repository: repository.value,
-          schedule: optional(schedule),
-          timeZone: optional(timeZone),
+          schedule: optionalText(schedule),
+          timeZone: optionalText(timeZone),
           keep,
         };
   const action = scheduleAction(props, backup);

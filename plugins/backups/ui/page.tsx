@@ -1,27 +1,21 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
+import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
+import { versionText } from '../data-version.ts';
+import { RepositoryForm } from './forms.tsx';
 import {
   ActionButton,
   AdminAction,
   Button,
-  type Action,
   AdminButton,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { useAnswer, usePolled, type Operation, type Params } from '../../../daemon/sdk/ui-data.ts';
-import {
-  Age,
-  Badge,
-  Card,
-  Clock,
-  Empty,
-  PageHead,
-  Problem,
-  Reason,
-  Table,
-} from '../../../daemon/sdk/ui-parts.ts';
-import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
-import { versionText } from '../data-version.ts';
-import { RepositoryForm } from './forms.tsx';
+} from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
+import type { Operation } from '../../../daemon/ui/data/api.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Age, Clock } from '../../../daemon/ui/parts/age.tsx';
+import { Badge, Problem, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { Card, Empty, PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 5_000;
 const shownMax = 200;

@@ -1,29 +1,15 @@
 /** The backup schedule of a project's data, and one timeline of its snapshots and backups. */
 import { RepositoryForm, ScheduleForm, type ExportedStorage } from './forms.tsx';
 import { backupCells, scheduleCells } from './page.tsx';
-import {
-  type Answer,
-  type ProjectProps,
-  usePolled,
-  isStorageOf,
-  useAnswer,
-} from '../../../daemon/sdk/ui-data.ts';
-import {
-  AdminButton,
-  OperatorButton,
-  ActionButton,
-  type Action,
-} from '../../../daemon/sdk/ui-actions.ts';
-import {
-  PageOrCard,
-  Problem,
-  Warning,
-  Table,
-  withNote,
-  Card,
-  Warnings,
-  Clock,
-} from '../../../daemon/sdk/ui-parts.ts';
+import type { Answer } from '../../../daemon/ui/data/api.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
+import { isStorageOf } from '../../../daemon/ui/projects/summary.tsx';
+import { AdminButton, OperatorButton, ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { PageOrCard, Table, withNote, Card } from '../../../daemon/ui/parts/page.tsx';
+import { Problem, Warning, Warnings } from '../../../daemon/ui/parts/status.tsx';
+import { Clock } from '../../../daemon/ui/parts/age.tsx';
 
 type Storage = Answer<'storage/ls'>[number];
 

@@ -1,13 +1,12 @@
 /** Tells in a project's summary whether its data is backed up. */
 import { scheduleCells } from './page.tsx';
-import {
-  type ProjectProps,
-  usePolled,
-  useAnswer,
-  isStorageOf,
-  at,
-} from '../../../daemon/sdk/ui-data.ts';
-import { ButtonLink, PageOrCard, Table, Warning } from '../../../daemon/sdk/ui-parts.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
+import { isStorageOf } from '../../../daemon/ui/projects/summary.tsx';
+import { at } from '../../../daemon/ui/route.ts';
+import { ButtonLink } from '../../../daemon/ui/parts/links.tsx';
+import { PageOrCard, Table } from '../../../daemon/ui/parts/page.tsx';
+import { Warning } from '../../../daemon/ui/parts/status.tsx';
 
 export default function BackupSummary({ project }: ProjectProps) {
   const all = usePolled('repository/ls', {}, 10_000);

@@ -2,8 +2,8 @@
 import type { PluginContext } from '../../api.ts';
 import { mountProblem } from '../../../daemon/system/container.ts';
 import { Installation } from '../../shared/installation.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { runTool } from '../../../daemon/system/tools.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 const recheckMs = 30_000;
 

@@ -2,14 +2,14 @@
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { parseSize } from '../../../crdt/durations.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../../daemon/sdk/edits.ts';
-import { until } from '../../../daemon/sdk/operations.ts';
 import type { PluginKey } from '../../api.ts';
 import type { BlockAgent } from '../agent.ts';
 import { blockRecords, type Volume } from '../records.ts';
 import { volumeRow } from '../status.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
 
 export const blockKey: PluginKey<{ load(): Promise<BlockAgent> }> = 'block';
 
@@ -53,7 +53,7 @@ export function untilComplete(
 ): Promise<true> {
   const node = nodeOf(context);
   let shown = '';
-  return until(context, {
+  return pollUntil(context, {
     timeoutMs,
     check: () => {
       const { state, details, copies } = volumeRow(node, name, findVolume(node, name));

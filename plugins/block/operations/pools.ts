@@ -5,17 +5,6 @@ import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { pathsOverlap, storagePathProblem } from '../../../crdt/storage-path.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import {
-  callOf,
-  findHost,
-  handle,
-  runOn,
-  until,
-  type CallParams,
-  type HostTools,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { defaultPoolDirectory } from '../../storage-api.ts';
@@ -28,6 +17,12 @@ import { blockPut, blockRecords, poolHost } from '../records.ts';
 import { poolRows, volumeRow, volumeRows } from '../status.ts';
 import { blockKey, explained, findVolume, save, sizeOf, untilComplete } from './common.ts';
 import { timeoutFactor } from '../../../daemon/base/timeout-factor.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { callOf, type CallParams } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 
@@ -148,7 +143,7 @@ async function addPool(context: OperationContext, given: Params<'pool add'>): Pr
   await save(context, `add pool ${name}`, put(Math.floor(Math.min(sizeBytes, least + freeBytes))));
   const row = () => poolRows(node).find((one) => one.name === name)!;
   context.progress(`starting tgt on ${host.name}`);
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs: 300_000 * (timeoutFactor() ?? 1),
     check: () => row().problem === '' || null,
     timedOut: () => ({ what: `pool ${name} (${row().problem})`, todo: 'check `trellis pool ls`' }),

@@ -1,8 +1,6 @@
 /** Creates, grows and repairs volumes. */
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { volumeBytes } from '../../../crdt/kinds/storage.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { callOf, findHost, handle, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
@@ -14,6 +12,11 @@ import { blockPut, blockRecords, freeStepBytes, type Volume } from '../records.t
 import { poolRows, userOf, volumeRow } from '../status.ts';
 import { findVolume, save, sizeOf, untilComplete } from './common.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 type StorageSpec = NonNullable<DesiredFile['storage']>[number];
@@ -104,7 +107,7 @@ async function grow(
   await reserve(context, [name, volume], volume.copies, { isNew: false, isFresh: false });
   await save(context, `grow volume ${name} to ${to}`, [blockPut('volumes', name, volume)]);
   if (!isInUse) return { plan: [`reserved ${to} for ${name}, which grows when it is next used`] };
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => (userOf(node, name)?.sizeBytes ?? 0) >= sizeBytes || null,
     timedOut: () => ({ what: `growing ${name}`, todo: 'it continues; check `trellis pool ls`' }),

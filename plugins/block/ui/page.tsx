@@ -1,20 +1,20 @@
 /** The Pools view: the space that hosts offer, and the iSCSI volumes with the state of each copy. */
 import { useSignal } from '@preact/signals';
-import {
-  ActionButton,
-  ActionForm,
-  AdminButton,
-  Field,
-  OperatorButton,
-  optional,
-  type Action,
-  AdminAction,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { namesOf, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { Badge, Card, Empty, PageHead, Reason, Table } from '../../../daemon/sdk/ui-parts.ts';
 import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import {
+  ActionButton,
+  AdminButton,
+  OperatorButton,
+  AdminAction,
+} from '../../../daemon/ui/parts/buttons.tsx';
+import { ActionForm, Field, optionalText } from '../../../daemon/ui/parts/forms.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { namesOf } from '../../../daemon/ui/data/store.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { Card, Empty, PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
 
 const tones = {
   'in sync': 'ok',
@@ -130,9 +130,9 @@ function AddPoolDialog() {
     call: 'pool/add',
     params: {
       host: host.value.trim(),
-      size: optional(size),
-      path: optional(path),
-      disk: optional(disk),
+      size: optionalText(size),
+      path: optionalText(path),
+      disk: optionalText(disk),
     },
     word: 'Add pool',
     done: 'Added the pool',

@@ -1,5 +1,4 @@
 /** Connects each role's pool to the cluster, on the first authorized host that is online. */
-import { createInvite, createRevocation, signedInvite } from '../../../daemon/sdk/trust.ts';
 import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { type ProviderRole, providerRoles, pauseReason, activeInputs } from '../automation.ts';
 import { Pool, type PoolCluster } from './pool.ts';
@@ -14,12 +13,15 @@ import { secretSource } from '../../api.ts';
 import { clientFor } from '../providers/client.ts';
 import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { isRented, providerKey } from '../../../crdt/rented-hosts.ts';
-import { makePlan } from '../../../daemon/sdk/edits.ts';
 import { needsOf, type Needs } from './needs.ts';
-import { jobLeaseOf } from '../../../daemon/sdk/leases.ts';
-import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { envDoc } from '../../../daemon/node-api.ts';
+import { createInvite } from '../../../daemon/trust/invites.ts';
+import { createRevocation } from '../../../daemon/trust/revocations.ts';
+import { signedInvite } from '../../../daemon/trust/proof.ts';
+import { makePlan } from '../../../daemon/health/plans/proposal.ts';
+import { jobLeaseOf } from '../../../daemon/exclusive/periodic-tasks.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
 
 /** Far more than `env force-voters` adds to every epoch, which must not use up the hours to come. */
 const epochsPerHour = 2 ** 26;

@@ -3,13 +3,14 @@ import type { Planned, PlanHost } from '../../../crdt/plan.ts';
 import type { ProviderRole } from '../automation.ts';
 import type { MachineSize } from '../providers/provider.ts';
 import { isRented, providerKey } from '../../../crdt/rented-hosts.ts';
-import { makePlan } from '../../../daemon/sdk/edits.ts';
-import { adviceToRemoveHost, hasInventory } from '../../../daemon/sdk/plan.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { architectureIn } from '../../../crdt/containers/platforms.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { instanceOf } from '../../../daemon/sdk/storage.ts';
+import { makePlan } from '../../../daemon/health/plans/proposal.ts';
+import { adviceToRemoveHost } from '../../../daemon/plan/explain/advice.ts';
+import { hasInventory } from '../../../daemon/plan/placement/eligibility.ts';
+import { instanceOf } from '../../../daemon/plan/data/volume-data.ts';
 
 /** The kernel and the file system take part of what a provider advertises. */
 const usableShare = 0.9;

@@ -1,16 +1,17 @@
 /** Runs on a rented host, which decides for itself whether it can leave when it is asked to. */
 import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { formatCopy, isVacant, soleCopies, storedBlobs } from '../../../daemon/sdk/apply.ts';
 import { issuersOf } from './manager.ts';
 import { factOf } from '../fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { instancesOf } from '../../../daemon/sdk/services.ts';
 import { unusedReason } from './rentals.ts';
 import { referencedBlobs } from '../../docker/images/manifest.ts';
-import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import type { Hash } from '../../../crdt/ids.ts';
+import { formatCopy, soleCopies } from '../../../daemon/operations/data/sole-copies.ts';
+import { isVacant, storedBlobs } from '../../../daemon/operations/hosts/departure.ts';
+import { instancesOf } from '../../../daemon/health/state/host-rows.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
 
 export class Release {
   readonly #context: HostContext;

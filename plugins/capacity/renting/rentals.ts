@@ -1,7 +1,7 @@
 /** Reads a role's grants and rented machines from the signed membership records, which outlive any one host. */
-import type { RosterAccess, RosterMember } from '../../../daemon/sdk/trust.ts';
 import type { InviteRecord } from '../../../crdt/records.ts';
 import type { SessionId } from '../../../crdt/ids.ts';
+import type { RosterAccess, RosterMember } from '../../../daemon/trust/roster-access.ts';
 
 export const joinMsMax = 15 * 60_000;
 /** The reason in the departure of a host that never ran an instance. */

@@ -1,15 +1,16 @@
 /** Works out from the published samples how many instances each service needs now. */
-import { envMembers, type CommittedPlan, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { ScaledService } from '../answers.ts';
 import { scaledServices, pauseReason } from '../automation.ts';
-import { plannedCount } from '../../../daemon/sdk/plan.ts';
 import { factOf } from '../fact.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
-import { instanceOf } from '../../../daemon/sdk/storage.ts';
-import { sum } from '../../../daemon/sdk/usage.ts';
 import { count } from '../../../crdt/listed.ts';
 import { sitesOf } from '../../sites/service.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { CommittedPlan, NodeApi } from '../../../daemon/node-api.ts';
+import { plannedCount } from '../../../daemon/plan/placement/capacity.ts';
+import { instanceOf } from '../../../daemon/plan/data/volume-data.ts';
+import { sum } from '../../../daemon/answers/usage.ts';
 
 /** Smaller deviations from the target change nothing. */
 const tolerance = 0.1;

@@ -1,11 +1,11 @@
 /** Measures the load of autoscaled services on this host. */
-import { ContainerUsages } from '../../../daemon/sdk/usage.ts';
 import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { CapacityFact } from '../fact.ts';
 import { scaledServices } from '../automation.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { requestCounts } from '../../sites/service.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { ContainerUsages } from '../../../daemon/health/load/container-usage.ts';
 
 /** Programs often use far more CPU while they start. */
 const warmupMs = 60_000;

@@ -1,10 +1,10 @@
 /** Commits new instance counts. It runs on the host that holds the planner's lease. */
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { demands, type Demand } from './demand.ts';
 import { cooldownMsDefault } from '../../../crdt/kinds/scale.ts';
 import { activeInputs } from '../automation.ts';
-import { makePlan } from '../../../daemon/sdk/edits.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { makePlan } from '../../../daemon/health/plans/proposal.ts';
 
 /** How long the load must stay high. This covers at least two samples. */
 const growMs = 20_000;

@@ -1,18 +1,15 @@
 /** The Capacity view: autoscaled services, rented machines, and moving services. */
 import { useSignal } from '@preact/signals';
-import { namesOf, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { ActionForm, Field, OperatorButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  Badge,
-  Card,
-  MessageText,
-  PageHead,
-  Paragraphs,
-  Table,
-} from '../../../daemon/sdk/ui-parts.ts';
 import type { RentingRole } from '../answers.ts';
 import { serviceCells, describeProvider, roleNotes } from '../format.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import { namesOf } from '../../../daemon/ui/data/store.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { ActionForm, Field } from '../../../daemon/ui/parts/forms.tsx';
+import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { Badge, MessageText, Paragraphs } from '../../../daemon/ui/parts/status.tsx';
+import { Card, PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
 
 const tones = {
   starting: 'warn',

@@ -1,12 +1,8 @@
 /** Runs this host's checks when they are due, and publishes the results. */
 import { rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import { idleScale } from '../../../daemon/sdk/cluster.ts';
-import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { PluginKey } from '../../api.ts';
 import { logsKey, type WrittenLine } from '../../logs/service.ts';
-import { isInContainer } from '../../../daemon/system/container.ts';
 import { tasksKey } from '../../tasks/service.ts';
 import { checksOf, isComparing, runnersOf, type HostCheck } from '../definitions.ts';
 import { loadListing, storeListing, changesBetween, type Listing } from '../listing.ts';
@@ -28,8 +24,10 @@ import { logOutcome, LogWatch } from './log-watch.ts';
 import { dueMs, failed, nextResult, outcomeOf, passed, type Outcome } from './outcome.ts';
 import { UpdateCounter } from './updates.ts';
 import { parseAs } from '../../../crdt/shapes.ts';
-import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import { formatChange, kindOf } from '../format.ts';
+import { reasonOf, refuse, idleScale } from '../../../daemon/sdk/basics.ts';
+import type { HostContext } from '../../../daemon/sdk/daemon.ts';
+import { isInContainer, defineState, StateFile } from '../../../daemon/sdk/system.ts';
 
 export const agentKey: PluginKey<CheckAgent> = 'check-agent';
 

@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readDisks, readMemory } from '../../inventory/hardware.ts';
 import { namesIn, readValue, type Source } from '../../inventory/source.ts';
-import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { listingOf, type Listing } from '../listing.ts';
+import { formatBytes } from '../../../daemon/sdk/basics.ts';
 
 type Item = readonly [string, string];
 

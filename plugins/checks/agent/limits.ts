@@ -1,9 +1,6 @@
 /** Measures the quantities of `min` and `max`. */
 import { count } from '../../../crdt/listed.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
-import { ClusterError } from '../../../daemon/base/errors.ts';
-import { readHostUsage, type HostUsage } from '../../../daemon/sdk/usage.ts';
-import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { dockerKey } from '../../docker/plugin.ts';
 import { localKinds } from '../../inventory/hardware.ts';
 import type { HostCheck } from '../definitions.ts';
@@ -11,7 +8,9 @@ import { dayMs, quantities, type Quantity } from '../schema/bounds.ts';
 import { listDisks } from './hardware.ts';
 import { outcomeOf, type Outcome } from './outcome.ts';
 import type { UpdateCounter } from './updates.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
+import { ClusterError } from '../../../daemon/sdk/basics.ts';
+import type { HostContext } from '../../../daemon/sdk/daemon.ts';
+import { runTool, readHostUsage, type HostUsage } from '../../../daemon/sdk/system.ts';
 
 /** A value and its description, or null if this host cannot measure it. */
 type Measurement = readonly [value: number, text: string] | null;

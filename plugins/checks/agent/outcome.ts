@@ -1,10 +1,11 @@
 /** The outcome of one run of a check, and the rules that turn outcomes into results and due times. */
 import { hash32 } from '../../../crdt/hash32.ts';
-import { nextRunMs, zoneOffset } from '../../../daemon/sdk/schedule.ts';
 import type { HostCheck } from '../definitions.ts';
 import type { Listing } from '../listing.ts';
 import type { Result } from '../report.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { nextRunMs } from '../../../daemon/sdk/cluster.ts';
+import { zoneOffset } from '../../../daemon/sdk/basics.ts';
 
 export interface Outcome {
   readonly state: 'ok' | 'failing' | 'skipped';

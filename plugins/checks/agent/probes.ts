@@ -4,11 +4,11 @@ import http from 'node:http';
 import https from 'node:https';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { count, listed } from '../../../crdt/listed.ts';
-import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import type { Tasks } from '../../tasks/service.ts';
 import type { HostCheck } from '../definitions.ts';
 import { listingOf } from '../listing.ts';
 import { failed, passed, type Outcome } from './outcome.ts';
+import { mustRunTool, runTool } from '../../../daemon/sdk/system.ts';
 
 export function timedOut({ timeoutMs }: HostCheck): string {
   return `timed out after ${formatDuration(timeoutMs)}`;

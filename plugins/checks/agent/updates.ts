@@ -1,12 +1,10 @@
 /** Counts the pending updates with apt. It never refreshes the package lists. */
 import { z } from 'zod';
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { ClusterError } from '../../../daemon/base/errors.ts';
-import { isInContainer } from '../../../daemon/system/container.ts';
 import type { Updates } from '../report.ts';
-import { defineState, StateFile } from '../../../daemon/system/state.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
 import type { StatePlace } from '../../api.ts';
+import { ClusterError } from '../../../daemon/sdk/basics.ts';
+import { isInContainer, defineState, StateFile, runTool } from '../../../daemon/sdk/system.ts';
 
 const listsDir = '/var/lib/apt/lists';
 

@@ -1,26 +1,33 @@
 /** Formats the output of the `check` commands. */
 import { firstOf } from '../../../crdt/listed.ts';
-import { ago, recordTable, state, table } from '../../../daemon/commands/layout.ts';
-import type { Run, ToConfirm, ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { CheckDiff, CheckList, CheckRunAnswer } from '../answers.ts';
 import { formatChange, groupHosts, kindOf, marks, shorten } from '../format.ts';
+import {
+  formatElapsed,
+  recordTable,
+  formatState,
+  formatTable,
+  type ToConfirm,
+  type ViewContext,
+} from '../../../daemon/sdk/commands.ts';
+import type { Run } from '../../../daemon/sdk/cli.ts';
 import type { CallParams } from '../../../daemon/sdk/operations.ts';
 
 export function checkTable({ checks }: CheckList, { style }: ViewContext): string {
   const rows = checks.flatMap((check) => {
     const start = [check.name, check.form + (check.isRequired ? ', required' : '')];
-    if (check.hosts.length === 0) return [[...start, state(check.state, style), '(none)']];
+    if (check.hosts.length === 0) return [[...start, formatState(check.state, style), '(none)']];
     return groupHosts(check.hosts).map((group) => [
       ...start,
-      state(group.state, style),
+      formatState(group.state, style),
       firstOf(group.names),
       group.ranAt === null
         ? 'never'
-        : `${ago(Math.max(0, Date.now() - Date.parse(group.ranAt)))} ago`,
+        : `${formatElapsed(Math.max(0, Date.now() - Date.parse(group.ranAt)))} ago`,
       group.reason,
     ]);
   });
-  return table(['NAME', 'TYPE', 'STATUS', 'HOSTS', 'LAST RUN', ''], rows, style);
+  return formatTable(['NAME', 'TYPE', 'STATUS', 'HOSTS', 'LAST RUN', ''], rows, style);
 }
 
 export function runResults({ hosts, matches }: CheckRunAnswer, { style }: ViewContext): string {
@@ -30,7 +37,7 @@ export function runResults({ hosts, matches }: CheckRunAnswer, { style }: ViewCo
   );
   const rows = hosts.map((row) => ({
     HOST: row.host,
-    STATUS: state(row.state, style),
+    STATUS: formatState(row.state, style),
     '': row.reason,
   }));
   return lines.join('') + recordTable(rows, style);
@@ -46,7 +53,7 @@ export function diffTables(diff: CheckDiff, { style, params }: ViewContext): str
     const rows = changes.map((one) =>
       [`${marks[kindOf(one)]} ${one.item}`, one.accepted, one.current].map(shorten),
     );
-    return table([host, 'ACCEPTED', 'CURRENT'], rows, style) + (note && `${host}: ${note}\n`);
+    return formatTable([host, 'ACCEPTED', 'CURRENT'], rows, style) + (note && `${host}: ${note}\n`);
   });
   const flags = Object.entries({ env: params['env'], host: params['onHost'], id }).flatMap(
     ([flag, value]) => (typeof value === 'string' ? `--${flag} ${value}` : []),

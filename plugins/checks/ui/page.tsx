@@ -1,34 +1,30 @@
 /** The Checks view: the latest results with failures first, their changes, and the state of each host's system. */
 import { useSignal } from '@preact/signals';
 import { firstOf } from '../../../crdt/listed.ts';
+import type { HostCheckRow } from '../answers.ts';
+import { groupHosts, kindOf, shorten } from '../format.ts';
 import {
-  call,
+  callApi,
   useAnswer,
   useLifetime,
   usePolled,
   useRequest,
-} from '../../../daemon/sdk/ui-data.ts';
-import {
   Age,
   Badge,
+  Problem,
   Card,
   DataTable,
   PageHead,
-  Problem,
   Row,
-  statusLabel,
   Table,
   withNote,
-} from '../../../daemon/sdk/ui-parts.ts';
-import {
+  statusLabel,
   AdminButton,
-  closeDialog,
-  FormDialog,
-  openDialog,
   OperatorButton,
-} from '../../../daemon/sdk/ui-actions.ts';
-import type { HostCheckRow } from '../answers.ts';
-import { groupHosts, kindOf, shorten } from '../format.ts';
+  closeDialog,
+  openDialog,
+  FormDialog,
+} from '../../../daemon/sdk/ui.ts';
 
 const checkColumns = ['Check', 'Status', 'Details', 'Last run', 'Actions'];
 
@@ -76,7 +72,7 @@ function CheckLine({ row, onRan }: { readonly row: HostCheckRow; readonly onRan:
   const { problem, isBusy, attempt } = useRequest();
   const output = useSignal('');
   const run = async (): Promise<void> => {
-    const answer = await call('check/run', { name });
+    const answer = await callApi('check/run', { name });
     output.value = answer.hosts
       .map((one) => `${one.host}: ${one.reason || one.state}\n${one.output ?? ''}`.trim())
       .join('\n');
@@ -125,7 +121,7 @@ function Changes({ name }: { readonly name: string }) {
   const request = useRequest();
   const lifetime = useLifetime();
   const accept = async (): Promise<void> => {
-    await call('check/accept', { name, id: answer.value!.id });
+    await callApi('check/accept', { name, id: answer.value!.id });
     if (!lifetime.aborted) closeDialog();
   };
   return (

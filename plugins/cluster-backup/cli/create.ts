@@ -1,8 +1,8 @@
 /** Implements `trellis backup FILE`. */
 import { resolve } from 'node:path';
-import { callOperation, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
+import { callOperation, printAnswer } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const file = String(run.params['file']);
@@ -11,6 +11,6 @@ export async function run(run: Run): Promise<number> {
     throw new ClusterError('USAGE', { reason, command: 'backup create' });
   }
   // The daemon writes the file, and has a different working directory.
-  show(run, await callOperation(run, { ...run.params, file: resolve(file) }));
+  printAnswer(run, await callOperation(run, { ...run.params, file: resolve(file) }));
   return 0;
 }

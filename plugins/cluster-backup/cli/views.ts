@@ -1,8 +1,8 @@
 /** Formats the output of the plugin's commands. */
 import { count, listed } from '../../../crdt/listed.ts';
 import { pairs, recordTable, size, when } from '../../../daemon/commands/layout.ts';
-import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { BackupAnswer, BackupStatus } from '../answers.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
 
 const plurals: Readonly<Record<string, string>> = {
   repository: 'repositories',

@@ -14,10 +14,10 @@ import { Disks } from '../../shared/disks.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { conflict } from '../../shared/network-rules.ts';
 import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import { isCode, orNull } from '../../../daemon/base/system-calls.ts';
 import { hostMounts, type HostMount } from './host-resources.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 const recordShape = z.object({
   disk: z.object({ point: z.string(), id: z.string() }),

@@ -1,7 +1,7 @@
 /** Converts container engine errors to the daemon's error codes. */
-import { reasonOf as plainReasonOf } from '../../../daemon/base/error-reason.ts';
 import { PluginError, type ItemFailure } from '../../api.ts';
 import type { Reason, StartProblem } from '../../../crdt/reason.ts';
+import { reasonOf as plainReasonOf } from '../../../daemon/base/errors.ts';
 
 /** dockerode's errors have `statusCode` and `json.message`, while socket errors have `code`. */
 interface EngineError extends Error {

@@ -2,10 +2,11 @@
  * Implements `trellis file put NAME FILE`. A small text file is sent within the request, and any other file is uploaded
  * separately first.
  */
-import { namedBytesMax, packed, readNamed } from '../../../daemon/sdk/cli-files.ts';
 import { invalid } from '../../../daemon/base/errors.ts';
-import { callOperation, plainText, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
+import { namedBytesMax, packed, readNamed } from '../../../daemon/compose/named-files.ts';
+import { callOperation, printAnswer } from '../../../daemon/cli/show.ts';
+import { plainText } from '../../../daemon/commands/plain-text.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const { text: file, exact, ...params } = run.params;
@@ -19,6 +20,6 @@ export async function run(run: Run): Promise<number> {
       plainText(`note: ${name} ${content.note}; use --exact to store it unmodified`),
     );
   if (params['dryRun'] !== true) await content.send(run);
-  show(run, await callOperation(run, { ...params, ...content.body }));
+  printAnswer(run, await callOperation(run, { ...params, ...content.body }));
   return 0;
 }

@@ -1,9 +1,10 @@
 /** Formats the output of the `config` and `file` commands. */
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import type { FileDetails, FileRow, FileText, ValueRow } from '../operations/files-answers.ts';
-import { listView, table, when } from '../../../daemon/commands/layout.ts';
-import { editedText, planLines, type ViewContext } from '../../../daemon/sdk/commands.ts';
+import { listView, formatTable, when } from '../../../daemon/commands/layout.ts';
 import { count } from '../../../crdt/listed.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { editedText, planLines } from '../../../daemon/commands/views/parts.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
 
 const valueCharsMax = 40;
 
@@ -33,7 +34,7 @@ export function changeText(data: EditAnswer, { style }: ViewContext): string {
 export function fileTable(rows: readonly FileRow[], { style }: ViewContext): string {
   const lines = rows.map((row) => [row.name, formatKind(row), row.onChange, formatMounts(row)]);
   return (
-    table(['NAME', 'KIND', 'ON CHANGE', 'USED AT'], lines, style) ||
+    formatTable(['NAME', 'KIND', 'ON CHANGE', 'USED AT'], lines, style) ||
     'no configuration files; see `trellis help file files`'
   );
 }

@@ -12,10 +12,10 @@ import { PluginError } from '../../api.ts';
 import type { ItemFailure, Plugin, PluginContext, ReconcileOutcome } from '../../api.ts';
 import type { DesiredFile, HostFile, ViewFiles } from '../../files-api.ts';
 import { Verified, driftOf, statOf, writableOf, writeByRename } from '../../shared/managed-file.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 const placedFile = z.object({
   /** The file's real path when it was created. If a link later points somewhere else, it is not followed. */

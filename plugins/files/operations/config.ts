@@ -5,14 +5,15 @@
 import { effectiveValue, type ConfigValue } from '../../../crdt/files/model.ts';
 import { ownPointer } from '../../../crdt/kinds/value.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { usersOf } from '../../../daemon/sdk/plan.ts';
-import { handle } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
 import { nodeOf, type Operation } from '../../../daemon/operations/operation.ts';
 import { editValueOrFile } from './file-edits.ts';
 import type { ValueRow } from './files-answers.ts';
-import { authorsOf, valueParam } from '../../../daemon/sdk/edits.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { usersOf } from '../../../daemon/plan/files/planned-files.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { authorsOf } from '../../../daemon/operations/history/authors.ts';
+import { valueParam } from '../../../daemon/operations/desired/file-edits.ts';
 
 export const configOperations: readonly Operation[] = [
   handle(commands['config ls'], (context, given) => {

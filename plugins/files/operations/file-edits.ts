@@ -2,11 +2,12 @@
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { invalid } from '../../../daemon/base/errors.ts';
-import { newFileErrors, usersIn, viewAfter } from '../../../daemon/sdk/edits.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { changeServices, type Change } from '../../../daemon/sdk/apply.ts';
 import { waitForHostFiles } from '../service.ts';
+import { newFileErrors, usersIn } from '../../../daemon/operations/desired/file-edits.ts';
+import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { changeServices, type Change } from '../../../daemon/operations/services/service-change.ts';
 
 /** Writes one change to a value or file. `wait` and `now` apply to the services that use it. Fails with INVALID. */
 export async function editValueOrFile(

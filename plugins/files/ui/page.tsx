@@ -4,26 +4,15 @@
  */
 import { useSignal } from '@preact/signals';
 import type { FileRow, ValueRow } from '../operations/files-answers.ts';
-import { store, useAnswer, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import {
-  ActionButton,
-  ActionForm,
-  OperatorButton,
-  type Action,
-  SelectField,
-} from '../../../daemon/sdk/ui-actions.ts';
-import {
-  Badge,
-  Card,
-  Empty,
-  Filter,
-  filtered,
-  PageHead,
-  Problem,
-  ServiceLinks,
-  Table,
-  withNote,
-} from '../../../daemon/sdk/ui-parts.ts';
+import { store } from '../../../daemon/ui/data/store.ts';
+import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
+import { ActionButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { ActionForm, SelectField } from '../../../daemon/ui/parts/forms.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
+import { Card, Empty, PageHead, Table, withNote } from '../../../daemon/ui/parts/page.tsx';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
+import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
 
 /** The polling interval. The live stream does not include values or files. */
 const pollIntervalMs = 10_000;

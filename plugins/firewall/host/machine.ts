@@ -5,7 +5,7 @@ import { checkVersion } from '../../shared/installation.ts';
 import { toolMissing, runTool, type ToolResult } from '../../../daemon/system/tools.ts';
 import type { Interface } from './policy.ts';
 import { hasNetAdmin } from '../../shared/network-rules.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 export interface Machine {
   /** A command prefix for every tool, for example to enter another network namespace. */

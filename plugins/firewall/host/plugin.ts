@@ -14,7 +14,6 @@ import type {
   RunningPlugin,
 } from '../../api.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { firewallState, type State } from './files.ts';
 import { FirewallReconciler, type Parts, type ActiveRules } from './reconciler.ts';
 import { KernelTable, removeTable, tableNameOf, type TableOwner } from './kernel-table.ts';
@@ -37,6 +36,7 @@ import { countsOf, droppingChains } from './counters.ts';
 import { blockedCallerRows, rowsOf, type ReportInput, refusedRows } from './report.ts';
 import { filterOf } from './verdict.ts';
 import { unmanagedListeners, buildAllowlist } from './allowlist.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 export const firewallName: PluginKey<RunningFirewall> = 'firewall';
 

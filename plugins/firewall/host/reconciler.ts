@@ -3,7 +3,6 @@
  * until it is confirmed, and closes connections that are now forbidden.
  */
 import type { DesiredFirewall } from '../schema/desired.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { connectionsOf, closeConnection, closedMax, type Connection } from './connections.ts';
 import type { KernelTable } from './kernel-table.ts';
 import { listenersOf } from './listeners.ts';
@@ -20,6 +19,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 import { bootRulesName } from './files.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 export interface Parts extends HostAccess {
   readonly table: KernelTable;

@@ -8,22 +8,19 @@ import type { DesiredFirewall } from '../schema/desired.ts';
 import { firewallName, type RunningFirewall } from '../host/plugin.ts';
 import type { FirewallAnswer, FirewallReport } from '../host/report-types.ts';
 import commands from '../commands.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { firewallOf } from '../plan/render-firewall.ts';
-import {
-  callOf,
-  findHost,
-  handle,
-  runOn,
-  selfHost,
-  type HostTools,
-} from '../../../daemon/sdk/operations.ts';
-import { liveInstances } from '../../../daemon/sdk/services.ts';
 import { nodeOf, type Operation } from '../../../daemon/operations/operation.ts';
 import { setHostPort } from './host-ports.ts';
 import { queryFirewall } from '../service.ts';
-import { declaredListeners } from '../../../daemon/sdk/member.ts';
 import { formatPortRange } from '../../network/schema.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { liveInstances } from '../../../daemon/health/state/live-instances.ts';
+import { declaredListeners } from '../../../daemon/plan/listeners.ts';
 
 export function firewallOperations(tools: HostTools): readonly Operation[] {
   const plugin = (): RunningFirewall => tools.plugin(firewallName);

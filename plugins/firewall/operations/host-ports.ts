@@ -13,12 +13,14 @@ import {
 import type { PortRange, PortSetting } from '../schema/settings.ts';
 import { usualPorts } from '../host/policy.ts';
 import { invalid } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import { callOf, findHost, runOn, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type commands from '../commands.ts';
-import { editSettings, assertRole } from '../../../daemon/sdk/edits.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { editSettings, assertRole } from '../../../daemon/operations/environments/edit-settings.ts';
 
 type PortGiven = ParamsOf<(typeof commands)['firewall close']>;
 

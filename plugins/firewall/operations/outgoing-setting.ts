@@ -3,13 +3,17 @@ import { networkHint, readNetwork } from '../../../crdt/addresses/networks.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { invalid, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { assertRole, editSettings, settingItems } from '../../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { EnvSetting } from '../../../daemon/operations/operation-hooks.ts';
 import { orderingBalancers } from '../../sites/service.ts';
 import { outgoingKeys, outgoingNetworksMax, trafficKinds } from '../schema/outgoing.ts';
 import { isContainer } from '../../../crdt/containers/host-services.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import {
+  assertRole,
+  editSettings,
+  settingItems,
+} from '../../../daemon/operations/environments/edit-settings.ts';
 
 type Key = (typeof outgoingKeys)[number];
 

@@ -15,12 +15,14 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import { reasonOf, invalid, refuse } from '../../../daemon/base/errors.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import { callOf, runOn } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { editSettings, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import type { FirewallAnswer } from '../host/report-types.ts';
 import { takenOverProgram } from '../../../crdt/older-reasons.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
+import type { EditOptions } from '../../../daemon/operations/planning/planning.ts';
 
 const counted = ['potential', 'actual'] as const;
 /** How many hosts are queried concurrently, and how many in total. */

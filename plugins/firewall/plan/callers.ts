@@ -6,9 +6,9 @@ import { compareText } from '../../../crdt/codec.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { isEligible } from '../../../daemon/sdk/plan.ts';
 import { numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
 
 /**
  * Returns the services that may connect to each port, sorted and keyed by '<service>/<port>': the service itself,

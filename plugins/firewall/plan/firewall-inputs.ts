@@ -7,10 +7,10 @@ import type { FirewallSettings } from '../schema/settings.ts';
 import type { ClusterId } from '../../../crdt/ids.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
-import { isRoutable } from '../../../daemon/sdk/plan.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredTunnel } from '../../api.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { isRoutable } from '../../../daemon/plan/render/render-settings.ts';
 
 export interface FirewallInputs extends Pick<RenderContext, 'self' | 'hosts' | 'listeners'> {
   readonly clusterId: ClusterId;

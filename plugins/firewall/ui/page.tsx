@@ -12,21 +12,15 @@ import {
   formatPurpose,
   formatOutgoing,
 } from '../operations/format-firewall.ts';
-import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  Badge,
-  Filter,
-  filtered,
-  NameChoice,
-  PageHead,
-  Paragraph,
-  Table,
-  Warnings,
-  withNote,
-  type Tone,
-} from '../../../daemon/sdk/ui-parts.ts';
-import { route, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/format.ts';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { Badge, Paragraph, Warnings } from '../../../daemon/ui/parts/status.tsx';
+import { Filter, filtered, NameChoice } from '../../../daemon/ui/parts/filters.tsx';
+import { PageHead, Table, withNote } from '../../../daemon/ui/parts/page.tsx';
+import type { Tone } from '../../../daemon/ui/parts/tone.ts';
+import { route } from '../../../daemon/ui/route.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
 
 /** The polling interval. The live stream does not include the packet counters. */
 const pollIntervalMs = 10_000;

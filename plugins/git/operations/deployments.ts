@@ -7,15 +7,6 @@ import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { warningMark } from '../../../daemon/answers/wire.ts';
-import { randomToken } from '../../../daemon/sdk/codes.ts';
-import { editDocument } from '../../../daemon/sdk/edits.ts';
-import {
-  callOf,
-  handle,
-  reportStep,
-  until,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
 import type { GitRow } from '../answers.ts';
 import { driftOf, fingerprintOf } from '../drift.ts';
 import { recordPuts } from '../schema.ts';
@@ -30,7 +21,13 @@ import {
   stallOf,
   workOf,
 } from '../status.ts';
-import { isAutomation } from '../../../daemon/sdk/services.ts';
+import { randomToken } from '../../../daemon/trust/text-forms.ts';
+import { editDocument } from '../../../daemon/operations/edit-document.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { reportStep } from '../../../daemon/operations/progress.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import { isAutomation } from '../../../daemon/operations/deployments/deployments.ts';
 
 export const deploymentOperations: readonly Operation[] = [
   handle(commands['git ls'], (context, given) => {
@@ -104,5 +101,5 @@ export function waitForOutcome(context: OperationContext, project: string): Prom
     return isAnswered ? { ...gitRow(node, project), state, problem: null } : null;
   };
   const timedOut = () => ({ what: `the deployment of ${project}`, todo: 'see `trellis git ls`' });
-  return until(context, { timeoutMs: waitMsMax, check, timedOut });
+  return pollUntil(context, { timeoutMs: waitMsMax, check, timedOut });
 }

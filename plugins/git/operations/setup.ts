@@ -7,16 +7,6 @@ import { invalid, refuse } from '../../../daemon/base/errors.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { warningMark } from '../../../daemon/answers/wire.ts';
-import { randomToken } from '../../../daemon/sdk/codes.ts';
-import { assertRole, editDocument, tryDocument } from '../../../daemon/sdk/edits.ts';
-import {
-  handle,
-  reportStep,
-  selfHost,
-  type HostTools,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
-import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import type { GitAdded } from '../answers.ts';
 import { waitForOutcome } from './deployments.ts';
 import { pollerKey } from '../poller.ts';
@@ -24,6 +14,14 @@ import { isSshUrl, newDeployKey, Remote } from '../remote.ts';
 import { recordKeys, recordPuts, sourcePut, type GitSource } from '../schema.ts';
 import { findGitProject, gitProjects, gitRow, operatorOf } from '../status.ts';
 import { automationSecret, removeAutomation, setUpAutomation } from '../../tokens/service.ts';
+import { randomToken } from '../../../daemon/trust/text-forms.ts';
+import { assertRole } from '../../../daemon/operations/environments/edit-settings.ts';
+import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { reportStep } from '../../../daemon/operations/progress.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { hostFactOf } from '../../../daemon/health/state/host-rows.ts';
 
 type AddParams = ParamsOf<(typeof commands)['git add']>;
 

@@ -1,23 +1,18 @@
 /** The Git view: each project's repository, commit and problem, and a form that adds one. */
 import { useSignal } from '@preact/signals';
-import {
-  AdminButton,
-  Field,
-  Menu,
-  notice,
-  type Action,
-  showOnce,
-  RequestForm,
-} from '../../../daemon/sdk/ui-actions.ts';
-import {
-  call,
-  missingPermission,
-  usePolled,
-  type ProjectProps,
-  at,
-} from '../../../daemon/sdk/ui-data.ts';
-import { Age, Badge, Reason, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { shortCommit, webhookAdvice, type GitRow, type Webhook } from '../answers.ts';
+import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { Field, showOnce, RequestForm } from '../../../daemon/ui/parts/forms.tsx';
+import { Menu } from '../../../daemon/ui/parts/menu.tsx';
+import { actionNotice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { at } from '../../../daemon/ui/route.ts';
+import { Age } from '../../../daemon/ui/parts/age.tsx';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { PageOrCard, Table } from '../../../daemon/ui/parts/page.tsx';
 
 const badges = {
   waiting: { tone: 'idle', label: 'Waiting' },
@@ -128,7 +123,7 @@ function AddDialog({ name }: { readonly name: string }) {
   ];
   const [branch, path] = [useSignal('main'), useSignal('.')];
   const add = async (): Promise<void> => {
-    const { needsKey } = await call('git/add', {
+    const { needsKey } = await callApi('git/add', {
       project: project.value.trim(),
       url: url.value,
       branch: branch.value.trim(),
@@ -137,7 +132,7 @@ function AddDialog({ name }: { readonly name: string }) {
       ...(credentials.value !== '' && { credentials: credentials.value }),
       noWait: true,
     });
-    notice.value = {
+    actionNotice.value = {
       text: needsKey
         ? 'Add the deploy key below to the repository'
         : `Requested a deployment of ${project.value}`,

@@ -1,7 +1,9 @@
 /** Shows the deployed commit in the summary of a project that comes from Git. */
 import { repositoryCells } from './page.tsx';
-import { type ProjectProps, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { Problem, Card, Table } from '../../../daemon/sdk/ui-parts.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
+import { Card, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export default function Commit({ project }: ProjectProps) {
   const { data, problem } = usePolled('git/ls', {}, 5_000);

@@ -1,6 +1,6 @@
 /** The Links view: the clusters that this one promotes from, and those that may promote from it. */
-import { usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { PageHead, Table } from '../../../daemon/sdk/ui-parts.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 10_000;
 

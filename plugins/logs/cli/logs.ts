@@ -1,20 +1,18 @@
 /** Implements `trellis logs` for the stored log, and passes requests for a service's containers on to the core. */
 import { stripVTControlCharacters } from 'node:util';
-import {
-  plainText,
-  run as readContainers,
-  show,
-  usageError,
-  withProject,
-  type Params,
-  type Style,
-} from '../../../daemon/sdk/cli.ts';
-import { table, when } from '../../../daemon/commands/layout.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
+import { formatTable, when } from '../../../daemon/commands/layout.ts';
 import type { StoredLogLine } from '../answers.ts';
 import { searchFlags } from './flags.ts';
 import { Timers } from '../../timers.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';
+import { plainText } from '../../../daemon/commands/plain-text.ts';
+import { run as readContainers } from '../../../daemon/cli/handlers/logs.ts';
+import { printAnswer } from '../../../daemon/cli/show.ts';
+import { usageError } from '../../../daemon/commands/lookup.ts';
+import { withProject } from '../../../daemon/cli/project-hint.ts';
+import type { Params } from '../../../daemon/commands/client.ts';
+import type { Style } from '../../../daemon/commands/terminal.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 const pollMs = 1_000;
 /** How far each poll looks back, because lines reach the log with a delay and the hosts' clocks differ. */
@@ -43,14 +41,14 @@ export async function run(run: Run): Promise<number> {
   const { terminal, options } = run;
   const { lines, notices, cursor } = answer;
   for (const { text } of notices) terminal.note(plainText(text));
-  if (options.isJson) show(run, answer);
+  if (options.isJson) printAnswer(run, answer);
   else {
     if (cursor !== null)
       terminal.note(`for older lines, raise --tail or add --cursor ${plainText(cursor)}`);
     if (lines.length === 0) terminal.note('no matching lines');
     else if (has('boots')) {
       const rows = lines.map(({ host, boot, text }) => [host, boot, text].map(plainText));
-      terminal.out(`${table(['HOST', 'BOOT', 'DETAILS'], rows, terminal.style)}\n`);
+      terminal.out(`${formatTable(['HOST', 'BOOT', 'DETAILS'], rows, terminal.style)}\n`);
     } else terminal.out(lines.map((line) => formatLine(line, terminal.style)).join(''));
   }
   return notices.every(({ kind }) => kind === 'copy') ? 0 : 1;

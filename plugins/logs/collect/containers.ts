@@ -1,6 +1,5 @@
 /** Collects the output of containers from the engine's log files, without calling the engine. See ADR 33. */
 import { existsSync } from 'node:fs';
-import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import type { ContainerLogFile } from '../../docker/logs/log-files.ts';
 import type { Masker } from '../../../daemon/base/masker.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
@@ -9,6 +8,7 @@ import { lineBytesMax } from '../store/line.ts';
 import { gapLine, type Intake } from './intake.ts';
 import { RotatedFile } from './rotated-file.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 
 export interface ContainerOptions {
   readonly intake: Intake;

@@ -1,11 +1,11 @@
 /** The one way into this host's log. It masks secrets, enforces the limits, and reports what is missing. */
 import { count } from '../../../crdt/listed.ts';
-import type { Clock, Log } from '../../../daemon/sdk/cluster.ts';
 import type { Masker } from '../../../daemon/base/masker.ts';
 import type { LogSeries, NewLine, WrittenLine } from '../service.ts';
 import { encodeLine, isTime, truncate } from '../store/line.ts';
 import type { Cursor, SeriesWriter } from '../store/writer.ts';
 import type { Boot } from './boot.ts';
+import type { Clock, Log } from '../../../daemon/base/ports.ts';
 
 export interface IntakeOptions {
   readonly writers: Readonly<Record<LogSeries, SeriesWriter>>;

@@ -4,8 +4,6 @@ import { when } from '../../../daemon/commands/layout.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { Limiter } from '../../docker/queues.ts';
 import type { LogNotice } from '../answers.ts';
@@ -20,6 +18,9 @@ import {
   type ReadRequest,
 } from './protocol.ts';
 import { scanMsMax } from './scan.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
 
 /** Rejects with a reason that follows the host's name. */
 export type Ask = (host: HostView, request: ReadRequest, waitMs: number) => Promise<unknown>;

@@ -1,6 +1,5 @@
 /** Answers read requests from the files on this host. There is no index: a search reads segments, newest first. */
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../../api.ts';
 import { Limiter } from '../../docker/queues.ts';
 import type { Masker } from '../../../daemon/base/masker.ts';
@@ -9,6 +8,7 @@ import { decodeLine, isForAdmins, timeMsMax, type StoredLine } from '../store/li
 import type { LogStore } from '../store/store.ts';
 import { idAt, trimPage, type Filter, type Page, type ReadRequest } from './protocol.ts';
 import { hourlyPrefix } from '../store/hourly-extract.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
 
 /** Who is reading. `host` is another host of the environment, without an operator's signature. */
 export type Reader = 'host' | 'viewer' | 'operator' | 'admin';

@@ -1,7 +1,6 @@
 /** The logs on this host: its own, and its copies of other hosts' logs. Each is a directory named after its host's ID. */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import { KeyedQueue } from '../../docker/queues.ts';
 import { allSeries, type LogSeries } from '../service.ts';
 import {
@@ -15,6 +14,7 @@ import {
 import { SeriesWriter } from './writer.ts';
 import { ensureDirectory } from '../../../daemon/system/atomic-file.ts';
 import { z } from 'zod';
+import type { Clock } from '../../../daemon/base/ports.ts';
 
 export interface Retention {
   readonly keepMs: number;

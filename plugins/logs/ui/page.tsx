@@ -1,26 +1,15 @@
 /** The Logs view: searches the stored logs of all hosts. The filters are stored in the URL. */
 import { useSignal } from '@preact/signals';
-import {
-  at,
-  dayOf,
-  formatTime,
-  route,
-  setQuery,
-  stripAnsi,
-  useAnswer,
-  type Params,
-} from '../../../daemon/sdk/ui-data.ts';
-import {
-  Badge,
-  Choice,
-  choicesOf,
-  NameChoice,
-  PageHead,
-  Problem,
-  Table,
-} from '../../../daemon/sdk/ui-parts.ts';
 import type { StoredLogLine } from '../answers.ts';
-import { Button } from '../../../daemon/sdk/ui-actions.ts';
+import { at, route, setQuery } from '../../../daemon/ui/route.ts';
+import { dayOf, formatTime } from '../../../daemon/ui/log/times.ts';
+import { stripAnsi } from '../../../daemon/ui/log/ansi.ts';
+import { useAnswer } from '../../../daemon/ui/data/requests.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
+import { Choice, choicesOf, NameChoice } from '../../../daemon/ui/parts/filters.tsx';
+import { PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
+import { Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 /** Keeps a long message from squeezing the other columns. */
 const unsqueezed = { display: 'inline-block', width: 'max-content', maxWidth: '14rem' };

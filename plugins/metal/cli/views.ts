@@ -1,6 +1,11 @@
 /** The text output of the `hw`, `system` and `mirror` commands. */
-import type { ViewContext } from '../../../daemon/sdk/commands.ts';
-import { recordTable, pairs, when, ago, listView } from '../../../daemon/commands/layout.ts';
+import {
+  recordTable,
+  pairs,
+  when,
+  formatElapsed,
+  listView,
+} from '../../../daemon/commands/layout.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { formatDisk, formatPackageChange, machineFacts } from '../format.ts';
@@ -12,6 +17,7 @@ import type {
   SystemList,
   SystemHostRow,
 } from '../answers.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
 
 export function machinesView(
   { openUntil, provisioners, warnings, machines }: MachineList,
@@ -73,7 +79,7 @@ export function systemsView(
   const rows = versions.map((one) => ({
     VERSION: `${one.system}:${one.number}`,
     DEBIAN: one.release,
-    AGE: ago(Math.max(0, Date.now() - Date.parse(one.builtAt))),
+    AGE: formatElapsed(Math.max(0, Date.now() - Date.parse(one.builtAt))),
     SIZE: formatBytes(one.sizeBytes),
     HOSTS: String(one.hosts),
   }));

@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { codeBytes, provenKeyOf, writeCode } from '../../../daemon/sdk/codes.ts';
 import {
   cleanSerial,
   inspectDisk,
@@ -12,7 +11,6 @@ import {
 } from '../../shared/block-devices.ts';
 import { readValue } from '../../inventory/source.ts';
 import { readInterfaces } from '../../inventory/network.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { liveDir } from '../constants.ts';
 import { machineIdOf } from '../machine-id.ts';
 import type { Instruction, MachineReport, MachineApproval } from '../records.ts';
@@ -20,6 +18,8 @@ import { runSlow } from '../../shared/run-slow.ts';
 import { installSystem, readMark, repairSystem } from './install.ts';
 import { Provisioners, type LiveConfig } from './provisioners.ts';
 import type { Hash } from '../../../crdt/ids.ts';
+import { codeBytes, provenKeyOf, writeCode } from '../../../daemon/trust/codes.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 /** Prints a line on every console. */
 function announce(text: string): void {

@@ -1,6 +1,5 @@
 /** Generates the configuration of dnsmasq, and the scripts that lead a machine from iPXE to the live system. */
 import { isIPv4 } from 'node:net';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { serverAddresses } from '../../servers/service.ts';
 import type { ProvisionerPlace, Admission } from './machines.ts';
 import { rangeSpan } from '../schema/addresses.ts';
@@ -9,6 +8,7 @@ import { bootPort, kernelOptions, liveDir } from '../constants.ts';
 import type { SystemVersion } from '../records.ts';
 import type { LiveConfig } from '../live/provisioners.ts';
 import { formatIpv4 } from '../../../crdt/addresses/networks.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 const netmaskOf = (network: string): string =>
   formatIpv4(2 ** 32 - 2 ** (32 - prefixLengthOf(network)));

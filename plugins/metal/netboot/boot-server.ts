@@ -2,11 +2,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { HostContext } from '../../../daemon/process/plugin.ts';
-import type { Exchange } from '../../../daemon/sdk/network.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import { openRootVolume } from '../../block/service.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import {
   type Admission,
   type KnownMachine,
@@ -29,6 +26,9 @@ import { isInSpan, subnetSpan } from '../schema/addresses.ts';
 import { slotFiles } from '../constants.ts';
 import { kernelScript, startScript } from './boot-files.ts';
 import { sendFile } from '../file-server.ts';
+import type { Exchange } from '../../../daemon/api/mount.ts';
+import { hostFactOf } from '../../../daemon/health/state/host-rows.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 const [machinesMax, reportBytesMax, factBytesMax] = [256, 64 << 10, 240 << 10];
 const stages = {

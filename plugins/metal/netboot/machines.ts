@@ -1,5 +1,4 @@
 /** Derives the provisioners, the machines and which of them may boot. Every host computes the same. */
-import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { type Netboot, netbootError } from '../schema.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
@@ -16,6 +15,9 @@ import type { MachineRow } from '../answers.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { count } from '../../../crdt/listed.ts';
 import { inventoryTopic, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export function interfacesOf(node: NodeApi, host: HostView): InventoryFact['interfaces'] {
   const all = node.fact(inventoryTopic, host.node)?.value.interfaces ?? [];
@@ -216,6 +218,6 @@ export function machineRow(machine: KnownMachine, nowMs: number): MachineRow {
     ),
     timeline: events
       .toSorted((a, b) => a.atMs - b.atMs)
-      .map(({ atMs, text }) => ({ at: isoOf(atMs), text })),
+      .map(({ atMs, text }) => ({ at: isoTime(atMs), text })),
   };
 }

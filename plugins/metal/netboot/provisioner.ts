@@ -10,7 +10,6 @@ import type { PluginContext } from '../../api.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
 import { writeIfChanged, writeFileAtomic, readText } from '../../../daemon/system/atomic-file.ts';
 import { listenerOn } from '../../shared/port-owner.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { mustRunTool } from '../../../daemon/system/tools.ts';
 import { BootServer } from './boot-server.ts';
 import { admissionOf, provisionersOf, liveVersion, type ProvisionerPlace } from './machines.ts';
@@ -28,6 +27,7 @@ import { bootPort } from '../constants.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { sendSignal } from '../../../daemon/base/system-calls.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 const probeEveryMs = 300_000;
 

@@ -1,23 +1,11 @@
 /** The `hw` commands that control and show network boots. */
 import commands from '../commands.ts';
-import {
-  callOf,
-  findHost,
-  handle,
-  runOn,
-  selfHost,
-  until,
-  type HostTools,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { invalid, refuse } from '../../../daemon/base/errors.ts';
+import { invalid, refuse, reasonOf } from '../../../daemon/base/errors.ts';
 import { readNetwork, formatIpv4 } from '../../../crdt/addresses/networks.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import {
   agentOf,
@@ -45,6 +33,14 @@ import { rangeSpan, subnetSpan, isInSpan } from '../schema/addresses.ts';
 import type { MetalAnswer, MachineList } from '../answers.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { definedFields } from '../../../daemon/base/defined.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 type OpenParams = ParamsOf<(typeof commands)['hw open']>;
 
@@ -197,7 +193,7 @@ async function open(
       `run \`trellis role add ${provisionerRole}\` on a host in the subnet`,
     );
   context.progress('looking for DHCP servers');
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs: 60_000,
     check: () => online(node).every(({ host }) => metalFactOf(node, host).provisioner) || null,
     timedOut: () => ({ what: 'setting up the provisioners', todo: 'check `trellis status`' }),
@@ -268,7 +264,7 @@ function untilServing(context: OperationContext, untilMs: number): Promise<strin
       'remove the cause, or run `trellis hw close`',
     );
   };
-  return until(context, {
+  return pollUntil(context, {
     timeoutMs: 600_000,
     check,
     timedOut: () => ({
@@ -307,7 +303,7 @@ function listMachines(tools: HostTools, context: OperationContext): MachineList 
   const untilMs = Math.max(...windows.values().map((one) => one.untilMs));
   const machines = knownMachines(node).map((one) => rowWithJoin(tools, context, one));
   return {
-    openUntil: untilMs > context.clock.wallMs() ? isoOf(untilMs) : null,
+    openUntil: untilMs > context.clock.wallMs() ? isoTime(untilMs) : null,
     provisioners: online(node).map(({ host }) => host.name),
     warnings: online(node).flatMap(({ host }) => {
       const { error, warning } = metalFactOf(node, host).provisioner ?? {};

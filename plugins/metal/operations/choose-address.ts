@@ -1,6 +1,5 @@
 /** Chooses the static address of a new host. */
 import { prefixLengthOf } from '../../../crdt/addresses/tunnel-address.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { type KnownMachine, type ProvisionerPlace, provisionersOf } from '../netboot/machines.ts';
 import type { MachineApproval } from '../records.ts';
@@ -8,6 +7,7 @@ import { isInSpan, rangeSpan, subnetSpan } from '../schema/addresses.ts';
 import { probeFrom } from './common.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
 import { formatIpv4 } from '../../../crdt/addresses/networks.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export function provisionerOf(node: NodeApi, { sighting }: KnownMachine): ProvisionerPlace {
   return (

@@ -2,7 +2,6 @@
 import type commands from '../commands.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import { findHost, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { planRootVolume, type RootVolumePlan } from '../../block/service.ts';
 import type { KnownMachine } from '../netboot/machines.ts';
@@ -11,6 +10,9 @@ import { isInSpan, subnetSpan } from '../schema/addresses.ts';
 import type { InspectedDisk } from '../../shared/block-devices.ts';
 import { formatDisk } from '../format.ts';
 import { provisionerOf } from './choose-address.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 
 export type InstallParams = ParamsOf<(typeof commands)['hw install']>;
 

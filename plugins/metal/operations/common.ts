@@ -1,18 +1,14 @@
 /** What the operations of this plugin share. */
 import type { HostContext } from '../../../daemon/process/plugin.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { versionName, metalRecords, type SystemVersion, metalTopic } from '../records.ts';
 import { approvalMs } from '../constants.ts';
 import type { PluginKey } from '../../api.ts';
 import type { MetalAgent } from '../agent.ts';
-import { callOf, onlyMatch, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { refuse, invalid } from '../../../daemon/base/errors.ts';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
-import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import { objectToLeaves, commandSource } from '../../../crdt/kinds/object.ts';
 import type { SpecOf } from '../../../crdt/kinds/kinds.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {
   type KnownMachine,
   knownMachines,
@@ -20,7 +16,15 @@ import {
   type ProvisionerPlace,
 } from '../netboot/machines.ts';
 import type { SegmentProbe, MachineRow } from '../answers.ts';
-import { invitedHosts } from '../../../daemon/sdk/apply.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { onlyMatch } from '../../../daemon/base/only-match.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { invitedHosts } from '../../../daemon/operations/cluster/invite.ts';
 
 export const metalKey: PluginKey<{
   readonly member: HostContext['member'];

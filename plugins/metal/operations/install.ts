@@ -1,15 +1,10 @@
 /** `trellis hw install`: approves machines by signing an invitation for the key that each has generated. */
 import commands from '../commands.ts';
 import { chooseTarget, isDefaultDisk, type InstallParams, type Target } from './choose-target.ts';
-import { callOf, handle, until, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import { createInvite } from '../../../daemon/sdk/trust.ts';
 import { unhex } from '../../../crdt/ids.ts';
-import { rolesToGive, unknownRoles } from '../../../daemon/sdk/apply.ts';
-import { hostState } from '../../../daemon/sdk/services.ts';
-import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import { count } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { metalKey, save, findMachine, findVersion, revokeApproval, rowWithJoin } from './common.ts';
@@ -18,6 +13,14 @@ import { type MachineApproval, metalRecords, recordPut, versionName } from '../r
 import { approvalMs } from '../constants.ts';
 import { networkFor } from './choose-address.ts';
 import type { InstallAnswer } from '../answers.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { createInvite } from '../../../daemon/trust/invites.ts';
+import { rolesToGive, unknownRoles } from '../../../daemon/operations/cluster/invite.ts';
+import { hostState } from '../../../daemon/health/state/host-rows.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
 
 interface Installation {
   readonly machine: KnownMachine;
@@ -112,7 +115,7 @@ function nextEmpty(
     if (windows.values().some(({ untilMs }) => untilMs > nowMs)) return null;
     refuse(`network boot is closed, with ${approved}`, 'run `trellis hw open`');
   };
-  return until(context, {
+  return pollUntil(context, {
     timeoutMs,
     check,
     timedOut: () => ({
@@ -253,7 +256,7 @@ function untilJoined(
     const known = knownMachines(node);
     return machines.filter((one) => isReady(one, known)).length === machines.length || null;
   };
-  return until(context, {
+  return pollUntil(context, {
     timeoutMs,
     check,
     timedOut: () => ({

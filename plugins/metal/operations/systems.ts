@@ -1,11 +1,8 @@
 /** The commands that build, list and remove systems, and `mirror check`. */
 import { join } from 'node:path';
 import commands from '../commands.ts';
-import { callOf, handle, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { removalPuts } from '../../../daemon/sdk/apply.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';
 import { agentOf, creationPuts, findVersion, save } from './common.ts';
@@ -21,6 +18,14 @@ import {
 } from '../systems/mirror.ts';
 import type { MetalAnswer, MirrorRow } from '../answers.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { removalPuts } from '../../../daemon/operations/desired/remove-objects.ts';
 
 /** Older versions are removed when no host has them any more. */
 const versionsKept = 3;
@@ -40,7 +45,7 @@ export function systemOperations(tools: HostTools): readonly Operation[] {
           number,
           release,
           sizeBytes,
-          builtAt: isoOf(builtMs),
+          builtAt: isoTime(builtMs),
           hosts: status.hosts.filter(({ running }) => running === versionName({ system, number }))
             .length,
         }),

@@ -1,23 +1,9 @@
 /** The commands that update the systems of hosts. */
 import commands from '../commands.ts';
-import { proposeAfter } from '../../../daemon/sdk/edits.ts';
 import { pointerOf } from '../../../crdt/document/leaves.ts';
-import {
-  askHosts,
-  callOf,
-  findHost,
-  handle,
-  runOn,
-  selfHost,
-  until,
-  type HostTools,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { agentOf, findVersion, save } from './common.ts';
@@ -32,6 +18,17 @@ import { latestSystemUpdate } from '../service.ts';
 import { systemStatus } from '../systems/status.ts';
 import type { MetalAnswer } from '../answers.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
+import { proposeAfter } from '../../../daemon/operations/planning/planning.ts';
+import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { hostFactOf } from '../../../daemon/health/state/host-rows.ts';
 
 type UpdateParams = ParamsOf<(typeof commands)['system update']>;
 
@@ -189,7 +186,7 @@ function untilUpdated(context: OperationContext, timeoutMs: number): Promise<str
       );
     return state === 'done' ? summary : null;
   };
-  return until(context, {
+  return pollUntil(context, {
     timeoutMs,
     check,
     timedOut: () => ({

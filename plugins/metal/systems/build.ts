@@ -5,7 +5,6 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import { defaultConfig } from '../../../daemon/sdk/member.ts';
 import { type SystemDefinition, debianArchive } from '../schema.ts';
 import type { SystemVersion } from '../records.ts';
 import { basePackages, onDemandPackages, keptPaths } from './contents.ts';
@@ -20,6 +19,7 @@ import { packageManager } from '../../../daemon/system/packages.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { startProgram } from '../../../daemon/system/start-program.ts';
+import { defaultConfig } from '../../../daemon/base/config.ts';
 
 type BuildContext = Pick<OperationContext, 'blobs' | 'progress' | 'signal'>;
 

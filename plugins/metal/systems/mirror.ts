@@ -2,15 +2,16 @@
 import { existsSync, readFileSync } from 'node:fs';
 import type { Blobs } from '../../api.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { type SystemVersion, metalRecords, versionName } from '../records.ts';
 import { provisionersOf } from '../netboot/machines.ts';
 import type { MirrorRow, PackageChange } from '../answers.ts';
 import { latestSystemUpdate } from '../service.ts';
-import { selfHost } from '../../../daemon/sdk/operations.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { recoveryRole } from '../../../daemon/sdk/network.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import { recoveryRole } from '../../../daemon/member/blob-replicas.ts';
 
 export interface MirroredPackage {
   readonly name: string;

@@ -2,10 +2,15 @@
 import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { type Baseline, healthReport, quorumBlocker, baselineOf } from '../../upgrade/service.ts';
 import { soleCopyBlocker } from '../../block/service.ts';
-import { selfHost } from '../../../daemon/sdk/operations.ts';
-import { formatRemaining, isHeldUp, remainingInstances } from '../../../daemon/sdk/services.ts';
-import { formatNextWindow, zoneOffset } from '../../../daemon/sdk/schedule.ts';
 import type { SystemUpdate } from '../records.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import {
+  formatRemaining,
+  isHeldUp,
+  remainingInstances,
+} from '../../../daemon/health/state/remaining-instances.ts';
+import { formatNextWindow } from '../../../daemon/plan/schedule/windows.ts';
+import { zoneOffset } from '../../../daemon/base/time-zones.ts';
 
 export interface SystemBaseline extends Baseline {
   readonly failedChecks: readonly string[];

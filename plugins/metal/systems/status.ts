@@ -1,10 +1,11 @@
 /** Derives the state of an update from the request and the hosts' own reports. Every host computes the same. */
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { type SystemUpdate, type UpdateStep, metalFactOf, versionName } from '../records.ts';
 import { latestSystemUpdate } from '../service.ts';
 import type { SystemHostRow, SystemUpdateStatus } from '../answers.ts';
 import { count } from '../../../crdt/listed.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export function isUpdating(step: UpdateStep | null | undefined): boolean {
   return ['writing', 'draining', 'trial'].includes(step?.state ?? '');

@@ -1,16 +1,16 @@
 /** Carries out this host's part of an update. Every step is saved, and is safe to repeat after a power cut. */
 import { z } from 'zod';
-import { asClusterError } from '../../../daemon/base/errors.ts';
-import type { Clock, NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { asClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { Partitions } from './partitions.ts';
 import type { Readiness } from './readiness.ts';
 import { type SystemUpdate, type UpdateStep, metalShape } from '../records.ts';
 import { activeUpdate, hostAhead, isUpdating, hasFailed, systemStatus } from './status.ts';
 import { slotFiles } from '../constants.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { baselineShape } from '../../upgrade/service.ts';
 import { type StateFile, defineState } from '../../../daemon/system/state.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 /** The partition on trial, the boot that started the trial, and the host's condition at that time. */
 const trialShape = z.object({

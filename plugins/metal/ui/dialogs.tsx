@@ -1,15 +1,15 @@
 /** The dialogs that open network boot and install machines. */
 import { useSignal, type Signal } from '@preact/signals';
+import type { MachineRow } from '../answers.ts';
+import { formatDisk } from '../format.ts';
 import {
   ActionForm,
   Field,
-  optional,
+  optionalText,
   Switch,
-  wordsOf,
-  type Action,
-} from '../../../daemon/sdk/ui-actions.ts';
-import type { MachineRow } from '../answers.ts';
-import { formatDisk } from '../format.ts';
+  splitItems,
+} from '../../../daemon/ui/parts/forms.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
 
 export function OpenDialog() {
   const [macs, range] = [useSignal(''), useSignal('')];
@@ -18,8 +18,8 @@ export function OpenDialog() {
     title: 'Open network boot',
     call: 'hw/open',
     params: {
-      macs: wordsOf(macs),
-      range: optional(range),
+      macs: splitItems(macs),
+      range: optionalText(range),
       isPrivate: isPrivate.value,
     },
     about: ['For one hour, machines that boot from the network are audited and listed here.'],
@@ -54,12 +54,12 @@ export function InstallDialog({ machines }: { readonly machines: readonly Machin
     call: 'hw/install',
     params: {
       ids: machines.map(({ id }) => id),
-      roles: wordsOf(roles),
-      system: optional(system),
-      name: optional(name),
-      address: optional(address),
-      diskless: optional(diskless),
-      clone: optional(clone),
+      roles: splitItems(roles),
+      system: optionalText(system),
+      name: optionalText(name),
+      address: optionalText(address),
+      diskless: optionalText(diskless),
+      clone: optionalText(clone),
       ...(disk?.isEmpty === false ? { erase: disk.id } : { disk: disk?.id }),
     },
     about: ["Compare each ID with the one on the machine's screen."],

@@ -1,13 +1,15 @@
 /** The Machines view: machines that have booted from the network, and the systems that they get. */
-import { usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { AdminAction, AdminButton, ExpandButton } from '../../../daemon/sdk/ui-actions.ts';
-import { Badge, Card, Clock, PageHead, Table, Warnings } from '../../../daemon/sdk/ui-parts.ts';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';
 import { Systems } from './systems.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { Signal } from '@preact/signals';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { AdminAction, AdminButton, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { Badge, Warnings } from '../../../daemon/ui/parts/status.tsx';
+import { Card, PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
+import { Clock } from '../../../daemon/ui/parts/age.tsx';
 
 const tones = {
   booting: 'warn',

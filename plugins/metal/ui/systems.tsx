@@ -1,19 +1,14 @@
 /** The versions of each system, their package differences, and the progress of an update. */
-import { useAnswer, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
-import { AdminAction, ExpandButton } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  Age,
-  Badge,
-  Card,
-  MessageText,
-  Paragraph,
-  Problem,
-  Table,
-} from '../../../daemon/sdk/ui-parts.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type { SystemList } from '../answers.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { Signal } from '@preact/signals';
+import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { AdminAction, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { Age } from '../../../daemon/ui/parts/age.tsx';
+import { Badge, MessageText, Paragraph, Problem } from '../../../daemon/ui/parts/status.tsx';
+import { Card, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export function Systems() {
   const { data, problem } = usePolled('system/ls', {}, 2_000);

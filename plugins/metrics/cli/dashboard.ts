@@ -1,5 +1,5 @@
 /** The Grafana dashboard. Every scraped host reports all hosts, so each query removes duplicates with `max`. */
-import type { Run } from '../../../daemon/sdk/commands.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 const datasource = { type: 'prometheus', uid: '${datasource}' };
 

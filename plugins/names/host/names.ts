@@ -58,13 +58,13 @@ import {
   otherPortsOf,
 } from './usable-routes.ts';
 import { entryPointsOf, type EntryPoint } from './entry-points.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { namesState, type NamesState } from './state.ts';
 import { leadsOf } from './balance.ts';
 import { runTool } from '../../../daemon/system/tools.ts';
 import { StateFile } from '../../../daemon/system/state.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import type { PortForwarding } from '../../routes-api.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 export interface NamesConfig {
   /** The iptables command. Use 'iptables-nft' or 'iptables-legacy' if it must match the engine's backend. */

@@ -4,9 +4,9 @@ import { freeNumber, isInRange } from '../../../crdt/addresses/numbers.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { autoPort } from '../../../crdt/kinds/ports.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { membersOf } from '../mesh.ts';
 import { formatPortRange } from '../schema.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 /** A port keeps its number for as long as that is in the range. */
 export function allocatePorts(file: DesiredFile, node: NodeApi): DesiredFile {

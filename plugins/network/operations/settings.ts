@@ -3,18 +3,20 @@ import { encryptionStages, type EncryptionStage } from '../../../crdt/facts/tunn
 import { firstOf } from '../../../crdt/listed.ts';
 import { settingPointer } from '../../../crdt/plugin-schema.ts';
 import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { askHosts, callOf, until, waitAtMost } from '../../../daemon/sdk/operations.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { EnvSetting } from '../../../daemon/operations/operation-hooks.ts';
-import { editAndPlan, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import { rangeConflict } from '../host/routes.ts';
 import { isRemote, membersOf, rangeOf, type Member } from '../mesh.ts';
 import { formatPortRange, mtuMin, settingParsers, type SettingKey } from '../schema.ts';
 import { networkProblems } from './status.ts';
 import { defaultRange } from '../../../crdt/addresses/tunnel-address.ts';
-import { liveInstances } from '../../../daemon/sdk/services.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { pollUntil, waitAtMost } from '../../../daemon/operations/until.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
+import { liveInstances } from '../../../daemon/health/state/live-instances.ts';
 
 /** After a reload, haproxy's previous process still uses the previous path for clients that have been idle this long. */
 const keepAliveMs = 62_000;
@@ -188,7 +190,7 @@ async function waitForStage(
     what: `switching ${firstOf(pending.map(({ name }) => name))}`,
     todo: `check \`trellis network show\`, and continue with \`trellis env set network.encrypt ${target}\``,
   });
-  await until(context, { timeoutMs, check, timedOut });
+  await pollUntil(context, { timeoutMs, check, timedOut });
 }
 
 async function drain(context: OperationContext, node: NodeApi, timeoutMs: number): Promise<void> {
@@ -205,7 +207,7 @@ async function drain(context: OperationContext, node: NodeApi, timeoutMs: number
         : [],
     );
   if (outdated().length > 0) context.progress(`waiting for the restart of ${firstOf(outdated())}`);
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => outdated().length === 0 || null,
     timedOut: () => ({

@@ -1,9 +1,8 @@
 /** Implements `trellis channel add`. The URL never appears on a command line, where other users could see it. */
 import { decodeFile } from '../../../crdt/file/file-text.ts';
-import { callOperation, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
-import { ClusterError } from '../../../daemon/base/errors.ts';
 import { urlExamples, type ChannelType } from '../schema/channel-types.ts';
+import { ClusterError } from '../../../daemon/sdk/basics.ts';
+import { callOperation, printAnswer, type Run } from '../../../daemon/sdk/cli.ts';
 
 export async function run(run: Run): Promise<number> {
   // Check the flags and permissions before asking for the URL.
@@ -13,7 +12,7 @@ export async function run(run: Run): Promise<number> {
       ...run.params,
       secretUrl: await readUrl(run),
     });
-  show(run, answer);
+  printAnswer(run, answer);
   return answer.test?.deliveredBy === null ? 1 : 0;
 }
 

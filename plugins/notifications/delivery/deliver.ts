@@ -1,6 +1,5 @@
 /** Looks up a channel's URL and sends a message to it. */
 import { isIPv6 } from 'node:net';
-import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { secretSource } from '../../api.ts';
 import { mailRelays } from '../../servers/service.ts';
 import { secretOf, type Channel } from '../schema.ts';
@@ -9,6 +8,7 @@ import { formats } from './formats.ts';
 import { sendHttp } from './http.ts';
 import { sendMail } from './mail.ts';
 import type { Failure, Message } from './message.ts';
+import type { HostContext } from '../../../daemon/sdk/daemon.ts';
 
 /** A new value takes a moment to arrive from the vault. */
 const secretWaitMs = 5_000;

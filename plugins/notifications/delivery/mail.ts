@@ -3,11 +3,10 @@ import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { installCommand } from '../../../daemon/system/packages.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
 import type { Channel } from '../schema.ts';
 import { timeoutMs } from './http.ts';
 import { bodyOf, titleOf, type Failure, type Message } from './message.ts';
+import { installCommand, runTool } from '../../../daemon/sdk/system.ts';
 
 /** By curl's exit code. Its own messages name the server. */
 const reasons: Readonly<Record<number, string>> = {

@@ -1,8 +1,8 @@
 /** The text of a notification, which is the same for all types of channels. */
 import { count, listed } from '../../../crdt/listed.ts';
-import { plainText } from '../../../daemon/sdk/cli.ts';
 import type { Item } from '../queue.ts';
-import { sentenceOf } from '../../../daemon/sdk/findings.ts';
+import { plainText } from '../../../daemon/sdk/commands.ts';
+import { sentenceOf } from '../../../daemon/sdk/basics.ts';
 
 export interface Origin {
   readonly channel: string;

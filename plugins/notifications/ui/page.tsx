@@ -1,29 +1,30 @@
 /** The Notifications view: the channels with their last delivery, and a form that adds one. */
 import { useSignal } from '@preact/signals';
 import { formatDuration } from '../../../crdt/durations.ts';
+import type { ChannelRow, ChannelTest } from '../answers.ts';
+import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
 import {
   AdminButton,
-  Field,
-  notice,
   OperatorButton,
-  Switch,
-  type Action,
   AdminAction,
+  Field,
+  Switch,
   RequestForm,
   SelectField,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { call, usePolled, useRequest, type Params } from '../../../daemon/sdk/ui-data.ts';
-import {
+  actionNotice,
+  callApi,
+  usePolled,
+  useRequest,
   Age,
   Badge,
+  Reason,
   DataTable,
   Empty,
   PageHead,
-  Reason,
   Row,
-} from '../../../daemon/sdk/ui-parts.ts';
-import type { ChannelRow, ChannelTest } from '../answers.ts';
-import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
+  type Action,
+  type Params,
+} from '../../../daemon/sdk/ui.ts';
 
 const columns = ['Name', 'Type', 'Status', 'Last delivery', 'Details', 'Actions'];
 const badges = {
@@ -57,7 +58,7 @@ export default function Notifications() {
 }
 
 function showTest(name: string, { deliveredBy, errors }: ChannelTest): void {
-  notice.value =
+  actionNotice.value =
     deliveredBy === null
       ? { text: `The test message to ${name} failed: ${errors[0]}`, hash: null, isProblem: true }
       : { text: `Delivered a test message to ${name}`, hash: null };
@@ -72,7 +73,7 @@ function detailsOf({ type, severity, afterMs, to }: ChannelRow): string {
 function ChannelLine({ row }: { readonly row: ChannelRow }) {
   const { name } = row;
   const { problem, isBusy, attempt } = useRequest();
-  const test = async (): Promise<void> => showTest(name, await call('channel/test', { name }));
+  const test = async (): Promise<void> => showTest(name, await callApi('channel/test', { name }));
   const removal: Action = {
     title: `Remove ${name}`,
     call: 'channel/rm',
@@ -112,9 +113,9 @@ function AddDialog() {
       severity: isBadOnly.value ? 'bad' : 'warn',
       to: type.value === 'mail' ? to.value.split(/[\s,;]+/).filter(Boolean) : [],
     };
-    const { test, hash } = await call('channel/add', params);
+    const { test, hash } = await callApi('channel/add', params);
     if (test === undefined)
-      notice.value = { text: `Saved ${params.name}; its plan is not applied yet`, hash };
+      actionNotice.value = { text: `Saved ${params.name}; its plan is not applied yet`, hash };
     else showTest(params.name, test);
   };
   return (

@@ -1,18 +1,14 @@
 /** Offers single sign-on in the login form, and completes it when the issuer sends the browser back. */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import {
-  basePath,
-  begin,
-  call,
-  go,
-  retryUntilSuccess,
-  useAbortable,
-  useRequest,
-} from '../../../daemon/sdk/ui-data.ts';
-import { Problem } from '../../../daemon/sdk/ui-parts.ts';
 import { formatRights } from '../../../daemon/ui/parts/format.ts';
 import type { GroupMapping } from '../commands.ts';
+import { page as basePath } from '../../../daemon/ui/data/base-path.ts';
+import { begin } from '../../../daemon/ui/data/session.ts';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { go } from '../../../daemon/ui/route.ts';
+import { retryUntilSuccess, useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 
 interface Attempt {
   readonly secret: string;
@@ -35,7 +31,7 @@ function newSecret(): string {
 
 async function start(group?: string): Promise<void> {
   const attempt: Attempt = { secret: newSecret(), returnTo: location.href, group };
-  const { url } = await call('oidc/start', { secret: attempt.secret, redirectUri });
+  const { url } = await callApi('oidc/start', { secret: attempt.secret, redirectUri });
   sessionStorage.setItem(place, JSON.stringify(attempt));
   location.assign(url);
 }
@@ -50,7 +46,11 @@ async function finish(): Promise<readonly GroupMapping[]> {
   const url = location.href;
   sessionStorage.removeItem(place);
   go(returnTo, { isReplaced: true });
-  const answer = await call('oidc/finish', { secret, url, ...(group !== undefined && { group }) });
+  const answer = await callApi('oidc/finish', {
+    secret,
+    url,
+    ...(group !== undefined && { group }),
+  });
   if ('choices' in answer) return answer.choices;
   begin({ ...answer, isSingleSignOn: true });
   return [];
@@ -62,7 +62,7 @@ export default function SingleSignOn() {
   const { problem, isBusy, attempt } = useRequest();
   // `useAnswer` would make no request after a session has ended.
   useAbortable(async (signal) => {
-    const offer = await retryUntilSuccess(() => call('oidc/offer', {}, { signal }), signal);
+    const offer = await retryUntilSuccess(() => callApi('oidc/offer', {}, { signal }), signal);
     issuer.value = offer?.issuer ?? null;
   }, []);
   useEffect(() => {

@@ -1,19 +1,15 @@
 /** The Single sign-on view: the issuer, and the permissions of its groups. */
 import { useSignal } from '@preact/signals';
-import {
-  AdminAction,
-  AdminButton,
-  closeDialog,
-  Field,
-  RequestForm,
-  SelectField,
-  wordsOf,
-  type Action,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { basePath, call, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { Card, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { formatRights } from '../../../daemon/ui/parts/format.ts';
 import type { GroupMapping, OidcStatus } from '../commands.ts';
+import { AdminAction, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { closeDialog } from '../../../daemon/ui/parts/open-dialog.ts';
+import { Field, RequestForm, SelectField, splitItems } from '../../../daemon/ui/parts/forms.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { page as basePath } from '../../../daemon/ui/data/base-path.ts';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Card, PageOrCard, Table } from '../../../daemon/ui/parts/page.tsx';
 
 const turnOff: Action = {
   title: 'Turn off single sign-on',
@@ -93,7 +89,7 @@ function IssuerDialog({ issuer }: Pick<OidcStatus, 'issuer'>) {
   const [url, clientId] = [useSignal(issuer?.url ?? ''), useSignal(issuer?.clientId ?? '')];
   const [secret, groupsClaim] = [useSignal(''), useSignal(issuer?.groupsClaim ?? 'groups')];
   const save = async (): Promise<void> => {
-    await call('oidc/set', {
+    await callApi('oidc/set', {
       url: url.value,
       clientId: clientId.value.trim(),
       groupsClaim: groupsClaim.value.trim(),
@@ -119,10 +115,10 @@ function IssuerDialog({ issuer }: Pick<OidcStatus, 'issuer'>) {
 function GroupDialog() {
   const [group, right, projects] = [useSignal(''), useSignal('viewer'), useSignal('')];
   const save = async (): Promise<void> => {
-    await call('oidc/map', {
+    await callApi('oidc/map', {
       group: group.value.trim(),
       right: right.value === 'viewer' ? 'viewer' : 'operator',
-      projects: wordsOf(projects),
+      projects: splitItems(projects),
     });
     closeDialog();
   };

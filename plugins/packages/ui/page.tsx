@@ -1,17 +1,17 @@
 /** The Packages view, which imports a shipped package or an uploaded one. */
 import { useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import { Field, Switch } from '../../../daemon/sdk/ui-actions.ts';
+import { shippedNames } from '../names.ts';
+import { Field, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import {
   FilePlan,
-  openAppliedServices,
-  PlanPart,
   type ApplyOptions,
   type PreparedFile,
-} from '../../../daemon/sdk/ui-apply.ts';
-import { base64, type Params } from '../../../daemon/sdk/ui-data.ts';
-import { Problem } from '../../../daemon/sdk/ui-parts.ts';
-import { shippedNames } from '../names.ts';
+} from '../../../daemon/ui/add/file-plan.ts';
+import { openAppliedServices, PlanPart } from '../../../daemon/ui/add/plan-part.tsx';
+import { base64 } from '../../../daemon/ui/data/bytes.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 
 const uploads = {
   content: 'Package file',

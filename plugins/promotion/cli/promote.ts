@@ -1,19 +1,15 @@
 /** Runs `promote` and `change revert`: shows a dry run, asks its questions, and asks for confirmation. */
-import {
-  askForConfirmation,
-  callOperation,
-  makeStyle,
-  plainData,
-  plainText,
-  show,
-  type Params,
-} from '../../../daemon/sdk/cli.ts';
-import { readFileText } from '../../../daemon/sdk/cli-files.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { refusal } from '../refusal.ts';
 import { outcomeLine, previewLines } from './views.ts';
 import { choicesFor, withAnswer } from '../format.ts';
+import { askForConfirmation } from '../../../daemon/commands/confirm.ts';
+import { callOperation, printAnswer } from '../../../daemon/cli/show.ts';
+import { makeStyle } from '../../../daemon/commands/terminal.ts';
+import { plainData, plainText } from '../../../daemon/commands/plain-text.ts';
+import type { Params } from '../../../daemon/commands/client.ts';
+import { readFileText } from '../../../daemon/cli/desired-input.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const { file, ...given } = run.params;
@@ -23,7 +19,7 @@ export async function run(run: Run): Promise<number> {
     callOperation<'cluster/promote'>(run, { ...params, ...more });
   if (run.options.isConfirmed || params['dryRun'] === true) {
     const answer = await call({});
-    show(run, answer);
+    printAnswer(run, answer);
     return answer.questions.length === 0 ? 0 : 1;
   }
   let preview = await call({ dryRun: true });
@@ -43,10 +39,10 @@ export async function run(run: Run): Promise<number> {
     params,
   });
   if (preview.changes.length === 0 && preview.plan === null)
-    show(run, await call({ expect: preview.digest }));
+    printAnswer(run, await call({ expect: preview.digest }));
   else {
     await askForConfirmation(run, lines);
-    show(run, await call({ expect: preview.digest }), outcomeLine);
+    printAnswer(run, await call({ expect: preview.digest }), outcomeLine);
   }
   return 0;
 }

@@ -1,7 +1,6 @@
 /** Formats promotions, changes and differences as text. */
 import { count, firstOf, listed } from '../../../crdt/listed.ts';
-import { diffLines, planTable, table, when } from '../../../daemon/commands/layout.ts';
-import type { ViewContext } from '../../../daemon/sdk/commands.ts';
+import { diffLines, planTable, formatTable, when } from '../../../daemon/commands/layout.ts';
 import type {
   ChangeDetails,
   ChangeList,
@@ -10,6 +9,7 @@ import type {
   PublishAnswer,
 } from '../answers.ts';
 import { formatField, formatValue, formatValueState } from '../format.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
 
 function fieldLines(
   { fields, fieldCount, diff }: Omit<ChangeDetails, 'name' | 'id'>,
@@ -84,7 +84,7 @@ export function changeList({ environments, changes }: ChangeList, { style }: Vie
       ),
   );
   const titles = [...head, ...environments.map((env) => env.toUpperCase())];
-  return table(titles, rows, style) + advice.join('\n') || 'no change sets';
+  return formatTable(titles, rows, style) + advice.join('\n') || 'no change sets';
 }
 
 export function changeDetails(change: ChangeDetails, { style }: ViewContext): string {
@@ -113,5 +113,5 @@ export function differenceList(
     formatValue(to),
     cause,
   ]);
-  return table(['FIELD', ...names, 'CAUSE'], cells, style) || 'no differences';
+  return formatTable(['FIELD', ...names, 'CAUSE'], cells, style) || 'no differences';
 }

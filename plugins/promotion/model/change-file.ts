@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { FileErrors, parseTree } from '../../../crdt/file/file-tree.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import { fileError } from '../../../daemon/sdk/apply.ts';
 import { changeFromJson, changeSchema, includesMax, type Change } from './change.ts';
 import { toPlain } from '../../../crdt/compose/nodes.ts';
+import { fileError } from '../../../daemon/operations/desired/file-errors.ts';
 
 const apiVersion = 'trellis/v1';
 const body = { ...changeSchema.shape, includes: changeSchema.shape.includes.default([]) };

@@ -1,10 +1,10 @@
 /** A published change, and its form as JSON, which the configuration, links and files all use. */
 import { z } from 'zod';
 import { hex } from '../../../crdt/ids.ts';
-import { systemCrypto } from '../../../daemon/sdk/codes.ts';
 import { changeNamePattern } from '../../../daemon/commands/flags.ts';
 import { sorted, type Fields } from './fields.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 
 export interface Change {
   /** A hash of the other properties. The name is part of it, because the same edit can be made twice. */

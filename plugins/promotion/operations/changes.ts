@@ -1,14 +1,5 @@
 /** `trellis change ls`, `show`, `publish` and `rm`. */
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { editDocument } from '../../../daemon/sdk/edits.ts';
-import {
-  forbidden,
-  handle,
-  mayView,
-  type ParamsOf,
-  notFound,
-} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { ChangeDetails, ChangeList, ListedChange, PublishAnswer } from '../answers.ts';
@@ -23,6 +14,12 @@ import { describeFields } from './diff.ts';
 import { newOffer, promotersOf, publish, refuseTakenName } from './publish.ts';
 import { findOffer, select, waitingIn } from './select.ts';
 import { stateFinder, statesIn } from './states.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { editDocument } from '../../../daemon/operations/edit-document.ts';
+import { forbidden, mayView } from '../../../daemon/operations/environments/access.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
 
 const unpublished = '(unpublished)';
 
@@ -98,7 +95,7 @@ function list(context: OperationContext, max: number): ChangeList {
         type: 'published',
         origin,
         authors,
-        at: isoOf(publishedMs),
+        at: isoTime(publishedMs),
         fieldCount: fieldRows(fields).fieldCount,
         includes: includes.map((one) => entries.get(one)?.change.name ?? one),
         states: Object.fromEntries(

@@ -3,10 +3,6 @@ import { equalLeaves, promotionSource, type LeafPut } from '../../../crdt/docume
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import { applyParsed, parse } from '../../../daemon/sdk/apply.ts';
-import { objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
-import { type ParamsOf, notFound } from '../../../daemon/sdk/operations.ts';
-import { withImagePorts } from '../../../daemon/sdk/services.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
@@ -23,7 +19,15 @@ import type { Source } from '../sources.ts';
 import { describeFields } from './diff.ts';
 import { MergedFile } from './merged-file.ts';
 import { fetchBlobs, withExamples, obstacleQuestion } from './questions.ts';
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { applyParsed } from '../../../daemon/operations/desired/run-apply.ts';
+import { parse } from '../../../daemon/operations/desired/compare-file.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { tryDocument } from '../../../daemon/operations/edit-document.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
+import { withImagePorts } from '../../../daemon/operations/images/image-config.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export type MergeParams = Omit<ParamsOf<(typeof commands)['change revert']>, 'names'>;
 

@@ -6,11 +6,11 @@ import {
   type ObjectDiff,
 } from '../../../crdt/compose/export/definition.ts';
 import { segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
-import { compareDefinitions } from '../../../daemon/sdk/edits.ts';
 import type { ChangeDetails } from '../answers.ts';
 import { fieldRows, localText } from '../model/display.ts';
 import { imagePathOf, isLocal, where, type Fields, type Snapshot } from '../model/fields.ts';
 import { imagePrefix, ownerOf, placeOf } from '../model/paths.ts';
+import { compareDefinitions } from '../../../daemon/operations/history/compare-definitions.ts';
 
 /** `base` supplies the other fields of the changed objects. */
 export async function describeFields(

@@ -5,7 +5,6 @@ import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { DifferenceRow } from '../answers.ts';
 import { fieldRow } from '../model/display.ts';
 import { renamed, renamedPath, snapshotOf, ownValues } from '../model/fields.ts';
@@ -13,6 +12,7 @@ import { baselineOf, hasChange, ledgerOf, siteNames, waitingOf } from '../model/
 import { imagePrefix, isCovered, ownerOf, travels } from '../model/paths.ts';
 import { undoneOf } from '../model/undone.ts';
 import { rolloutFields } from './states.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 /** Maps the fields that only `view` has changed, by the names that `other` uses, to the reason why `other` lacks them. */
 function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {

@@ -1,10 +1,9 @@
 /** Reads an environment's history as writes to the paths that changes use. */
 import { segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
-import type { NodeApi, PastEdit } from '../../../daemon/sdk/cluster.ts';
 import type { Fields } from '../model/fields.ts';
 import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
-import { envDoc } from '../../../daemon/node-api.ts';
+import { envDoc, type NodeApi, type PastEdit } from '../../../daemon/node-api.ts';
 
 /** How many of the newest edits are searched for authors and for earlier values. */
 const searchedMax = 500;

@@ -3,7 +3,6 @@ import { equalLeaves, type LeafPut, type LeafValue } from '../../../crdt/documen
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type { HostTools, ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { warningMark } from '../../../daemon/answers/wire.ts';
@@ -30,10 +29,12 @@ import { newOffer, promotersOf, publish } from './publish.ts';
 import { blocker, sitePairs, siteQuestions, supportQuestions } from './questions.ts';
 import { select, waitingIn } from './select.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { commit, proposePresent } from '../../../daemon/sdk/edits.ts';
-import { waitForServices, watchMsDefault } from '../../../daemon/sdk/apply.ts';
 import { digestOf } from '../model/change.ts';
 import { failureWarnings, servicesOf, statesIn } from './states.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { commit, proposePresent } from '../../../daemon/operations/planning/planning.ts';
+import { waitForServices, watchMsDefault } from '../../../daemon/operations/services/waiting.ts';
 
 type Given = ParamsOf<(typeof commands)['promote']>;
 

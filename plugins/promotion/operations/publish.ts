@@ -1,7 +1,5 @@
 /** Turns unpublished fields into a change, and records it in their environment. */
 import { invalid, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { editDocument } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { includesMax, makeChange } from '../model/change.ts';
 import { renamed, snapshotOf, type Fields } from '../model/fields.ts';
@@ -12,6 +10,8 @@ import { rolloutFields } from './states.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { warningMark } from '../../../daemon/answers/wire.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { editDocument } from '../../../daemon/operations/edit-document.ts';
 
 export function refuseTakenName(node: NodeApi, name: string, todo = 'choose a new name'): void {
   if (namesIn(node).has(name))

@@ -13,8 +13,8 @@ import type { Offer } from '../model/records.ts';
 import { promotionLevel } from '../schema.ts';
 import type { Source } from '../sources.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { fieldInFile, inFileSyntax } from '../../../daemon/sdk/edits.ts';
 import { segmentsOf } from '../../../crdt/document/leaves.ts';
+import { fieldInFile, inFileSyntax } from '../../../daemon/commands/views/format-change.ts';
 
 export function blocker(subject: string, text: string, todo: string): Question {
   return { kind: 'blocker', subject, text, todo };

@@ -12,7 +12,7 @@ import { localSource } from '../sources.ts';
 import { deploy, type MergeParams } from './deploy.ts';
 import { findOffer } from './select.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { notFound } from '../../../daemon/sdk/operations.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
 
 export async function revert(
   context: OperationContext,

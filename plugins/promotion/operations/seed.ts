@@ -1,9 +1,7 @@
 /** Copies an environment's definitions to a new one, for `env create --before`. */
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';
-import { withImagePorts } from '../../../daemon/sdk/services.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { difference, isLocal, snapshotOf, where } from '../model/fields.ts';
 import { ledgerOf } from '../model/ledger.ts';
@@ -13,6 +11,9 @@ import { entryPut } from '../model/records.ts';
 import { MergedFile } from './merged-file.ts';
 import { newOffer, publish } from './publish.ts';
 import { envDoc } from '../../../daemon/node-api.ts';
+import { withImagePorts } from '../../../daemon/operations/images/image-config.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
 
 /** Missing values do not stop the copy, because the new environment has no hosts yet. Returns notes for the operator. */
 export async function seedEnvironment(

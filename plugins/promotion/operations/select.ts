@@ -2,8 +2,6 @@
 import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { idPrefixCharsMin, notFound } from '../../../daemon/sdk/operations.ts';
 import {
   compose,
   imagePathOf,
@@ -16,6 +14,9 @@ import { baselineOf, openEditsOf, waitingOf } from '../model/ledger.ts';
 import { imagePrefix, isCovered, objectPath, ownerOf, placeOf } from '../model/paths.ts';
 import type { Offer } from '../model/records.ts';
 import { recentEdits, writesOf } from './past-writes.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { idPrefixCharsMin } from '../../../daemon/operations/find-host.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
 
 export interface Selection {
   /** The IDs of the named changes, and of those that they include. */

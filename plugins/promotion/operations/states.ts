@@ -3,8 +3,6 @@ import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { listedIn, objectKinds, tableOf, type ObjectLists } from '../../../crdt/kinds/kinds.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { activeRollouts } from '../../../daemon/sdk/services.ts';
 import type { ChangeState } from '../answers.ts';
 import {
   renamed,
@@ -21,6 +19,8 @@ import { undoneOf } from '../model/undone.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import type { ConfigFile } from '../../../crdt/files/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
 
 /** From worst to best. A change has the worst state of its parts. */
 const ranking: readonly ChangeState[] = ['reverted', 'failed', 'saved', 'deploying', 'deployed'];

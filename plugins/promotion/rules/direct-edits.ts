@@ -3,7 +3,6 @@ import { equalLeaves, type Edit } from '../../../crdt/document/leaves.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError, refuse, invalid } from '../../../daemon/base/errors.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { viewAfter } from '../../../daemon/sdk/edits.ts';
 import { warningMark } from '../../../daemon/answers/wire.ts';
 import { previousName } from '../chain.ts';
 import {
@@ -21,7 +20,8 @@ import { isSupported } from '../model/sites.ts';
 import { refuseTakenName } from '../operations/publish.ts';
 import { confirmUntested, untestedIn } from './untested.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { isAutomation } from '../../../daemon/sdk/services.ts';
+import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
+import { isAutomation } from '../../../daemon/operations/deployments/deployments.ts';
 
 /** These commands check the rules themselves, or restore or repair the environment, which must work in an emergency. */
 const exemptCalls = new Set([

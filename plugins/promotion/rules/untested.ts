@@ -2,9 +2,7 @@
 import { equalLeaves, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { hex, unhex } from '../../../crdt/ids.ts';
 import { count, firstOf, withMore } from '../../../crdt/listed.ts';
-import { systemCrypto } from '../../../daemon/sdk/codes.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { previousName, previousOf } from '../chain.ts';
 import { formatField } from '../format.ts';
@@ -16,6 +14,8 @@ import { ownerOf, travels } from '../model/paths.ts';
 import { withoutApiSites } from '../model/sites.ts';
 import { recentEdits, writesOf } from '../operations/past-writes.ts';
 import { rolloutFields, servicesOf } from '../operations/states.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 const ticketLifeMs = 10 * 60_000;
 const linesMax = 20;

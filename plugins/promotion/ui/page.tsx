@@ -1,28 +1,17 @@
 /** The Promotion view: what the previous environment has that this one lacks, and the state of every change. */
-import { Button, Dialog, OperatorButton } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  useAnswer,
-  usePolled,
-  cluster,
-  selectedEnv,
-  selectEnv,
-  at,
-} from '../../../daemon/sdk/ui-data.ts';
-import {
-  Badge,
-  Card,
-  Clock,
-  DataTable,
-  Diff,
-  PageHead,
-  Problem,
-  Row,
-  Warnings,
-  withNote,
-} from '../../../daemon/sdk/ui-parts.ts';
 import type { ChangeList, ListedChange } from '../answers.ts';
 import { PromoteDialog, type Request } from './promote-dialog.tsx';
 import { count } from '../../../crdt/listed.ts';
+import { Button, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
+import { cluster } from '../../../daemon/ui/data/store.ts';
+import { selectedEnv, selectEnv } from '../../../daemon/ui/data/environment.ts';
+import { at } from '../../../daemon/ui/route.ts';
+import { Badge, Problem, Warnings } from '../../../daemon/ui/parts/status.tsx';
+import { Card, DataTable, PageHead, Row, withNote } from '../../../daemon/ui/parts/page.tsx';
+import { Clock } from '../../../daemon/ui/parts/age.tsx';
+import { Diff } from '../../../daemon/ui/parts/diff.tsx';
 
 const pollIntervalMs = 3_000;
 

@@ -1,18 +1,18 @@
 /** Previews a promotion or a revert, asks its questions, and runs exactly what it showed. */
 import { useSignal } from '@preact/signals';
 import { listed } from '../../../crdt/listed.ts';
-import { closeDialog, FormDialog, isStale, notice } from '../../../daemon/sdk/ui-actions.ts';
-import { Diff, Problem, Warnings } from '../../../daemon/sdk/ui-parts.ts';
-import {
-  call,
-  useAbortable,
-  useLifetime,
-  useRequest,
-  type Params,
-} from '../../../daemon/sdk/ui-data.ts';
-import { Plan } from '../../../daemon/sdk/ui-apply.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { choicesFor, formatValueState, withAnswer } from '../format.ts';
+import { closeDialog } from '../../../daemon/ui/parts/open-dialog.ts';
+import { FormDialog } from '../../../daemon/ui/parts/forms.tsx';
+import { isStale } from '../../../daemon/ui/actions/execute.ts';
+import { actionNotice } from '../../../daemon/ui/actions/action.ts';
+import { Diff } from '../../../daemon/ui/parts/diff.tsx';
+import { Problem, Warnings } from '../../../daemon/ui/parts/status.tsx';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { useAbortable, useLifetime, useRequest } from '../../../daemon/ui/data/requests.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Plan } from '../../../daemon/ui/parts/plan.tsx';
 
 export type Request =
   | { readonly verb: 'Promote'; readonly params: Params<'cluster/promote'> }
@@ -35,15 +35,15 @@ export function PromoteDialog({ env, ...request }: Request & { readonly env: str
   const state = useSignal<{ params: Request['params']; answer: PromoteAnswer } | null>(null);
   const { problem, isBusy, attempt } = useRequest();
   const preview = async (params: Request['params']): Promise<void> => {
-    state.value = { params, answer: await call(operation, { ...params, dryRun: true }) };
+    state.value = { params, answer: await callApi(operation, { ...params, dryRun: true }) };
   };
   useAbortable((signal) => attempt(() => preview(request.params), signal), []);
   const { params = {}, answer } = state.value ?? {};
   const questions = answer?.questions ?? [];
   const run = async (): Promise<void> => {
     try {
-      const { changes, hash } = await call(operation, { ...params, expect: answer?.digest });
-      notice.value = { text: `${done} ${listed(changes)} ${where} ${env}`, hash };
+      const { changes, hash } = await callApi(operation, { ...params, expect: answer?.digest });
+      actionNotice.value = { text: `${done} ${listed(changes)} ${where} ${env}`, hash };
       if (!lifetime.aborted) closeDialog();
     } catch (error) {
       if (isStale(error)) await preview(params);

@@ -3,10 +3,10 @@
  * its record is on disk, so at most one key per boot gets a quorum.
  */
 import { decode, encode } from '../../../crdt/codec.ts';
-import type { Storage } from '../../../daemon/sdk/cluster.ts';
 import { emptyEntry, entriesSchema, type Alarm, type Entry } from './records.ts';
 import { judge, releaseStatusOf } from './rules.ts';
 import type { Policy, Report, Request, ReleaseStatus } from './rules.ts';
+import type { Storage } from '../../../daemon/base/ports.ts';
 
 const fileName = 'boots';
 

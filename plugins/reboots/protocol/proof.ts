@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { decode, encode } from '../../../crdt/codec.ts';
 import { unhex } from '../../../crdt/ids.ts';
 import { signedBytes } from '../../../crdt/records.ts';
-import { majorityOf } from '../../../daemon/sdk/leases.ts';
-import type { Crypto, KeyPair } from '../../../daemon/sdk/cluster.ts';
 import { claimSchema, type Claim } from './records.ts';
+import { majorityOf } from '../../../daemon/lease/model.ts';
+import type { Crypto, KeyPair } from '../../../daemon/base/ports.ts';
 
 const votesMax = 16;
 

@@ -1,10 +1,11 @@
 /** The Images view: the images that the cluster stores, and how to push one. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
-import type { ImageRow } from '../../../daemon/sdk/answers.ts';
-import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import { usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { Card, PageHead, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
+import type { ImageRow } from '../../../daemon/answers/image.ts';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Card, PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
 
 const noImages = 'The cluster stores no images yet.';
 

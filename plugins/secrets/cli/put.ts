@@ -1,10 +1,10 @@
 /** Implements `trellis secret put`. The value never appears on a command line, where other users could see it. */
-import { callOperation, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
-import { readNamed } from '../../../daemon/sdk/cli-files.ts';
 import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
 import { cleanValue } from '../clean-value.ts';
 import { assertValueSize } from '../input.ts';
+import { callOperation, printAnswer } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
+import { readNamed } from '../../../daemon/compose/named-files.ts';
 
 export async function run(run: Run): Promise<number> {
   const { file, exact, ...params } = run.params;
@@ -18,7 +18,7 @@ export async function run(run: Run): Promise<number> {
     run.terminal.note(`note: ${changes.join(' and ')}; use --exact to store the input unchanged`);
   if (isPadded) run.terminal.note('note: the value starts or ends with a space, which is kept');
   const secretValue = Buffer.from(value).toString('base64');
-  show(run, await callOperation(run, { ...params, secretValue, encoding: 'base64' }));
+  printAnswer(run, await callOperation(run, { ...params, secretValue, encoding: 'base64' }));
   return 0;
 }
 

@@ -1,10 +1,11 @@
 /** Formats the output of the `secret` commands. */
 import { count, listed } from '../../../crdt/listed.ts';
 import { listView, recordTable, when } from '../../../daemon/commands/layout.ts';
-import { editedText, planLines, type ViewContext } from '../../../daemon/sdk/commands.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
+import { editedText, planLines } from '../../../daemon/commands/views/parts.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 
 const namedMax = 10;
 

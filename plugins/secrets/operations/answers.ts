@@ -1,5 +1,5 @@
 /** The responses of the `secret` commands. None of them contains a value. */
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 
 export interface SecretRow {
   readonly name: string;

@@ -4,8 +4,6 @@ import { shortVersion, type Secret } from '../../../crdt/files/secrets.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { findHost } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import { secretsFor } from '../vault/needs.ts';
@@ -13,7 +11,8 @@ import { hostStatuses } from '../vault/status.ts';
 import { vaultHosts } from '../service.ts';
 import { automationSecret } from '../../tokens/service.ts';
 import { repositoryPasswords } from './repository-passwords.ts';
-import { envDoc } from '../../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../../daemon/node-api.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
 
 export interface ExposedSecret extends Secret {
   /** Whether it is the password of a present or removed backup repository, which must not simply be replaced. */
@@ -117,6 +116,9 @@ export const exposureHooks: OperationHooks = {
       warnings: exposureWarnings(name, secrets, `--seen-by ${name}`),
     };
   },
-  warnOfOperatorRemoval: (node, name, mayChange) =>
-    mayChange ? exposureWarnings(name, withValues(node)) : [],
 };
+
+/** Warns of the secrets that a removed operator could read. */
+export function operatorExposure(node: NodeApi, operator: string): readonly string[] {
+  return exposureWarnings(operator, withValues(node));
+}

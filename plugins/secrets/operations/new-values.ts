@@ -6,16 +6,16 @@ import { secretBytesMax, type Secret } from '../../../crdt/files/secrets.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import { startGuardAdvice } from '../../../daemon/sdk/health.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { withheldReason } from '../../reboots/service.ts';
 import { createEntry, inBatches, lettersAndDigits, type Entry } from '../vault/entry.ts';
 import { hostStatuses, unknownVault, vaultState, isLost } from '../vault/status.ts';
 import type { SecretChange } from './answers.ts';
-import { versionPuts } from '../../../daemon/sdk/edits.ts';
 import { approvePasswords, type PasswordOptions } from './repository-passwords.ts';
 import { vaultHosts } from '../service.ts';
-import { callOf } from '../../../daemon/sdk/operations.ts';
+import { startGuardAdvice } from '../../../daemon/member/problems/log-location.ts';
+import { versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
 
 const requestBytesMax = 512 << 10;
 

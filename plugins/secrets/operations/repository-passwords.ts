@@ -5,9 +5,7 @@
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { viewAfter } from '../../../daemon/sdk/edits.ts';
 import {
   addRepositoryKey,
   repositorySecretsOf,
@@ -16,7 +14,8 @@ import {
 } from '../../backups/service.ts';
 import { withheldReason } from '../../reboots/service.ts';
 import { vaultHosts } from '../service.ts';
-import { envDoc } from '../../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../../daemon/node-api.ts';
+import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
 
 export interface PasswordOptions {
   /** Adds the new password to the repositories that it does not open. */

@@ -6,18 +6,6 @@ import { secretNameError, type Secret, signOnSecretPrefix } from '../../../crdt/
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError, invalid, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import {
-  authorsOf,
-  editAndPlan,
-  newFileErrors,
-  objectIds,
-  tryDocument,
-  versionPuts,
-  viewAfter,
-} from '../../../daemon/sdk/edits.ts';
-import { changeServices, removalPuts, type Change } from '../../../daemon/sdk/apply.ts';
-import { handle } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import commands from '../commands.ts';
@@ -35,6 +23,16 @@ import {
   type PasswordOptions,
 } from './repository-passwords.ts';
 import { isOnline } from '../../../crdt/model.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { authorsOf } from '../../../daemon/operations/history/authors.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { newFileErrors, versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { tryDocument } from '../../../daemon/operations/edit-document.ts';
+import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
+import { changeServices, type Change } from '../../../daemon/operations/services/service-change.ts';
+import { removalPuts } from '../../../daemon/operations/desired/remove-objects.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
 
 const importedMax = 1_000;
 const nothingStored = { storedOn: [], notStoredOn: [] };

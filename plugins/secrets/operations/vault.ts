@@ -1,7 +1,6 @@
 /** Shows the state of the vault, and implements the calls with which other hosts use this host's vault files. */
 import { z } from 'zod';
 import { secretBytesMax } from '../../../crdt/files/secrets.ts';
-import { handle, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { memberOf, type Operation } from '../../../daemon/operations/operation.ts';
 import { Limiter } from '../../docker/queues.ts';
 import commands from '../commands.ts';
@@ -11,6 +10,8 @@ import { hostStatuses, vaultState, type HostStatus } from '../vault/status.ts';
 import type { VaultAnswer } from './answers.ts';
 import { vaultHosts } from '../service.ts';
 import { isOnline } from '../../../crdt/model.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
 
 /** More than the number of empty values that fit into one of the batches that hosts send. */
 const valuesPerCallMax = 2_000;

@@ -1,32 +1,22 @@
 /** The Secrets view. It shows the state of the vault and the secrets' versions and users, but never a value. */
 import { shortVersion } from '../../../crdt/files/secrets.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { Button, confirmAction, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  at,
-  missingPermission,
-  useAnswer,
-  usePolled,
-  type Operation,
-  type Params,
-} from '../../../daemon/sdk/ui-data.ts';
-import {
-  ago,
-  Badge,
-  Card,
-  Empty,
-  Filter,
-  filtered,
-  PageHead,
-  Paragraph,
-  ServiceLinks,
-  Table,
-  withNote,
-} from '../../../daemon/sdk/ui-parts.ts';
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 import { PutDialog } from './put-dialog.tsx';
 import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/format.ts';
+import { Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { confirmAction, type Action } from '../../../daemon/ui/actions/action.ts';
+import { at } from '../../../daemon/ui/route.ts';
+import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
+import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
+import type { Operation } from '../../../daemon/ui/data/api.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { ago } from '../../../daemon/ui/parts/age.tsx';
+import { Badge, Paragraph } from '../../../daemon/ui/parts/status.tsx';
+import { Card, Empty, PageHead, Table, withNote } from '../../../daemon/ui/parts/page.tsx';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
+import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;

@@ -1,7 +1,9 @@
 /** The secrets that a project uses, including those inside other values and in files. */
 import { secretCells } from './page.tsx';
-import { type ProjectProps, usePolled, servicesIn } from '../../../daemon/sdk/ui-data.ts';
-import { PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { servicesIn } from '../../../daemon/ui/projects/summary.tsx';
+import { PageOrCard, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export default function ProjectSecrets({ project }: ProjectProps) {
   const { data, problem } = usePolled('secret/ls', {}, 10_000);

@@ -1,10 +1,11 @@
 /** The dialog that sets a secret's value. It uses no drafts, so the value is forgotten when the dialog closes. */
 import { useSignal } from '@preact/signals';
 import { secretBytesMax, secretNameError } from '../../../crdt/files/secrets.ts';
-import { confirmAction, Field, FormDialog, Switch } from '../../../daemon/sdk/ui-actions.ts';
-import { base64 } from '../../../daemon/sdk/ui-data.ts';
-import { Problem } from '../../../daemon/sdk/ui-parts.ts';
 import { cleanValue } from '../clean-value.ts';
+import { confirmAction } from '../../../daemon/ui/actions/action.ts';
+import { Field, FormDialog, Switch } from '../../../daemon/ui/parts/forms.tsx';
+import { base64 } from '../../../daemon/ui/data/bytes.ts';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 
 interface PutProps {
   /** The secret to change, or null to create one. */

@@ -7,10 +7,10 @@ import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, readFileSync } 
 import { linkSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { decode, encode } from '../../../crdt/codec.ts';
-import { systemCrypto } from '../../../daemon/sdk/codes.ts';
 import { writeFileAtomic } from '../../../daemon/system/atomic-file.ts';
 import { entrySchema, type Entry } from './entry.ts';
 import { filesIn, type Memory } from './memory.ts';
+import { systemCrypto } from '../../../daemon/base/crypto.ts';
 
 interface SavedFile {
   readonly path: string;

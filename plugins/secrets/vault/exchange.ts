@@ -3,14 +3,16 @@ import { z } from 'zod';
 import type { NodeId } from '../../../crdt/ids.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { envMembers, type Log, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { sendRequest, serveRequests, type Streams } from '../../../daemon/sdk/network.ts';
 import { needsProofToOpen, withheldReason, type Boots } from '../../reboots/service.ts';
 import { bytesSchema, entryForHost, entrySchema, versionOf, type Entry } from './entry.ts';
 import type { Memory } from './memory.ts';
 import { entriesFor, versionsInUse } from './needs.ts';
 import type { VaultFiles } from './vault-files.ts';
 import type { Timers } from '../../timers.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { Log } from '../../../daemon/base/ports.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { sendRequest, serveRequests, type Streams } from '../../../daemon/net/requests.ts';
 
 /** The number of values per request. Even at the size limit, they fit into one message. */
 export const idsMax = 48;

@@ -1,11 +1,11 @@
 /** Keeps track of the values that this host masks in the output of containers. */
 import { isUtf8 } from 'node:buffer';
 import { isRegistrySecret, parseRegistryLogin } from '../../../crdt/containers/registries.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { Masker } from '../../../daemon/base/masker.ts';
 import type { Entry } from './entry.ts';
 import type { Memory } from './memory.ts';
 import { entriesFor } from './needs.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 /** How many values stay masked after the host has stopped using them, because logs may still contain them. */
 const unusedMax = 200;

@@ -2,11 +2,11 @@
 import { refTo, versionPattern, type SecretRef } from '../../../crdt/files/secrets.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import type { CommittedPlan, NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { secretsByRole, secretsOfHost } from '../../../daemon/sdk/plan.ts';
 import { entryIdOf } from './entry.ts';
 import { signOnKeysOf } from '../../oidc/service.ts';
 import { credentialsOfHost } from '../credentials.ts';
+import type { CommittedPlan, NodeApi } from '../../../daemon/node-api.ts';
+import { secretsByRole, secretsOfHost } from '../../../daemon/plan/files/host-secrets.ts';
 
 /** Lists the secrets that a host needs for the committed plan and for logins, including those that have no value yet. */
 export function secretsFor(node: NodeApi, host: HostId): readonly SecretRef[] {

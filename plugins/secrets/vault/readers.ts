@@ -1,7 +1,7 @@
 /** Decides for whom the vault's files and the cluster's backups are encrypted. */
 import { hex } from '../../../crdt/ids.ts';
 import type { OperatorRecord } from '../../../crdt/records.ts';
-import type { RosterAccess } from '../../../daemon/sdk/trust.ts';
+import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
 
 export interface Readers {
   /** The operators who may change the environment. Tokens are left out, because no expiry applies to a file. */

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { equalBytes } from '../../../crdt/codec.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { reasonOf, ClusterError } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../../daemon/process/plugin.ts';
 import type { PluginKey } from '../../api.ts';
 import { bootsKey, withheldReason } from '../../reboots/service.ts';
@@ -33,6 +32,7 @@ import { VaultFiles, type Amount } from './vault-files.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 import { backoff } from '../../timers.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export const secretStoreKey: PluginKey<SecretStore> = vaultKey as string;
 

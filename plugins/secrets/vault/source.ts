@@ -1,18 +1,18 @@
 /** Gives this host's values to the plugins that create containers and write files. */
 import { join } from 'node:path';
 import { refTo, type SecretRef } from '../../../crdt/files/secrets.ts';
-import { renderWithSecrets } from '../../../daemon/sdk/plan.ts';
 import type { SecretContent, SecretSource, Credential } from '../../secrets-api.ts';
 import type { BootCopies } from './boot-copies.ts';
 import { entryIdOf, isText } from './entry.ts';
 import type { Memory } from './memory.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { Masker } from '../../../daemon/base/masker.ts';
 import { registrySecretOf } from '../credentials.ts';
 import { MaskedValues } from './masked-values.ts';
 import { entriesFor } from './needs.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { PluginError } from '../../api.ts';
+import { renderWithSecrets } from '../../../daemon/plan/files/file-content.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export class HostSecretSource implements SecretSource {
   readonly #memory: Memory;

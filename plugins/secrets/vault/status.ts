@@ -2,9 +2,10 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { olderSecretsCode } from '../../../crdt/older-reasons.ts';
 import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export const namesMax = 100;
 /** The `reason` of a host that cannot tell which hosts keep the vault. */

@@ -2,9 +2,8 @@
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readText, writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
+import { readText, writeIfChanged, mustRunTool, runTool } from '../../../daemon/sdk/system.ts';
 
 interface DropIn {
   readonly path: string;

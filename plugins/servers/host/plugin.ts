@@ -9,19 +9,17 @@ import type {
   ReconcileOutcome,
   RunningPlugin,
 } from '../../api.ts';
-import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
 import { hostError, hostFailure } from '../../shared/host-error.ts';
-import { programPath } from '../../../daemon/system/install-package.ts';
 import { interfaceAddresses } from '../../shared/interfaces.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
 import { listenerOn } from '../../shared/port-owner.ts';
-import { mustRunTool } from '../../../daemon/system/tools.ts';
 import { serverKinds, type ServerKind } from '../schema.ts';
 import { serversTopic, type DesiredServer, type ServerStatus } from '../schema/status.ts';
 import { isInUse, useDns, useTime } from './clients.ts';
 import { chronyConfig, dnsmasqConfig, eximConfig, programs, timeUnits } from './programs.ts';
 import { isContainerBridge } from '../../shared/bridge.ts';
 import type { FactOf } from '../../../crdt/facts/topic.ts';
+import { writeIfChanged, programPath, mustRunTool } from '../../../daemon/sdk/system.ts';
 
 type View = Pick<DesiredView, 'env' | 'hostName' | 'servers' | 'siteNames' | 'isEarly'>;
 

@@ -1,24 +1,24 @@
 /** The Network view: the private network, floating addresses, network servers, and outgoing traffic. */
 import { useSignal } from '@preact/signals';
-import {
-  ActionForm,
-  AdminButton,
-  Field,
-  type Action,
-  AdminAction,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { rolesNow, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
-import {
-  Badge,
-  Card,
-  Connections,
-  MessageText,
-  PageHead,
-  Table,
-} from '../../../daemon/sdk/ui-parts.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../commands.ts';
-import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import {
+  capitalize,
+  ActionForm,
+  Field,
+  AdminButton,
+  AdminAction,
+  currentRoles,
+  usePolled,
+  Badge,
+  MessageText,
+  Card,
+  PageHead,
+  Table,
+  Connections,
+  type Action,
+  type Params,
+} from '../../../daemon/sdk/ui.ts';
 
 const pollIntervalMs = 3_000;
 
@@ -148,7 +148,7 @@ function AddressDialog() {
   };
   return (
     <ActionForm action={action}>
-      <Field label="Role" text={role} choices={rolesNow()} />
+      <Field label="Role" text={role} choices={currentRoles()} />
       <Field
         label="Address"
         text={address}

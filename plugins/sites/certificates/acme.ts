@@ -12,11 +12,11 @@ import { getCACertificates } from 'node:tls';
 import acme from 'acme-client';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
-import { loadX509 } from '../../../daemon/sdk/trust.ts';
 import type { DnsSolver } from './dns-hook.ts';
 import { OrderError, AuthorityError } from './order-error.ts';
 import type { Timers } from '../../timers.ts';
 import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
+import { loadX509 } from '../../../daemon/trust/certificates.ts';
 
 export interface Order {
   readonly directory: string;

@@ -3,10 +3,10 @@
  * of the deployment plan shows that the requesting host serves a site that uses the key.
  */
 import type { NodeId } from '../../../crdt/ids.ts';
-import type { PeerNetwork } from '../../../daemon/sdk/network.ts';
 import { needsOf, type NodeOfSites, orderingHosts } from './status.ts';
 import { accountText, serializeCertificate, type CertificateStore } from './store.ts';
 import type { Timers } from '../../timers.ts';
+import type { PeerNetwork } from '../../../daemon/net/peer-network.ts';
 
 export type KeyStreams = Pick<PeerNetwork, 'openStream' | 'onStream'>;
 

@@ -11,8 +11,6 @@ import { isAddressName, isWildcard } from '../../../crdt/addresses/site-name.ts'
 import { letsEncrypt } from '../schema/site-settings.ts';
 import type { SiteSettings } from '../schema/site.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import { jobLeaseOf, type Hold, type WithLease } from '../../../daemon/sdk/leases.ts';
-import type { Clock, NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { newAccount } from './account.ts';
 import type { CertificateSync, SyncParts } from './sync.ts';
 import type { DomainCheck, checkDomain } from './domain-check.ts';
@@ -31,6 +29,10 @@ import { claimOf, shortFingerprint } from './store.ts';
 import { formatUtcMinute } from './alerts.ts';
 import type { SecretSource } from '../../secrets-api.ts';
 import { dnsMethod, hookSolver, type DnsMethod, type DnsSolver } from './dns-hook.ts';
+import { jobLeaseOf } from '../../../daemon/exclusive/periodic-tasks.ts';
+import type { Hold, WithLease } from '../../../daemon/exclusive/hold.ts';
+import type { Clock } from '../../../daemon/base/ports.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 interface Parts extends Omit<SyncParts, 'streams'> {
   readonly node: NodeOfSites & Pick<NodeApi, 'fact' | 'emit'>;

@@ -12,8 +12,8 @@ import { certificateId, certificateName, isOrdered } from '../schema/certificate
 import { domainsOf, resolveSites, balancersOf } from '../schema/resolve.ts';
 import { letsEncrypt } from '../schema/site-settings.ts';
 import type { SiteSettings } from '../schema/site.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export interface Need {
   readonly id: string;

@@ -13,11 +13,11 @@ import {
 } from '../schema/certificates-fact.ts';
 import { certificateName, isCertificateId, isOrdered } from '../schema/certificate-id.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
-import { writeSecretFile } from '../../../daemon/sdk/store.ts';
 import { parseAccount, type Account } from './account.ts';
 import { covers, readCertificate, type SiteCertificate } from './pem.ts';
 import { defineState, readState } from '../../../daemon/system/state.ts';
 import { readTextOrEmpty } from '../../../daemon/base/system-calls.ts';
+import { writeSecretFile } from '../../../daemon/trust/secret-file.ts';
 
 export interface HeldCertificate extends SiteCertificate, Pick<Claim, 'id' | 'origin'> {}
 

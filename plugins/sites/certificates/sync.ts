@@ -6,7 +6,6 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { isOrdered } from '../schema/certificate-id.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
-import type { Log } from '../../../daemon/sdk/cluster.ts';
 import { isBetterAccount } from './account.ts';
 import { accountId, askedMax, fetchKeys, type KeyStreams } from './exchange.ts';
 import { isBetter, reportsOf, orderingHosts } from './status.ts';
@@ -14,6 +13,7 @@ import type { NodeOfSites, Report, CertificateStatus } from './status.ts';
 import { accountFromText, claimOf, parseStoredCertificate, shortFingerprint } from './store.ts';
 import type { CertificateStore } from './store.ts';
 import type { Timers } from '../../timers.ts';
+import type { Log } from '../../../daemon/base/ports.ts';
 
 export interface SyncParts {
   readonly node: NodeOfSites;

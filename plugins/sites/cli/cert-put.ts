@@ -1,14 +1,14 @@
 /** Implements `trellis cert put`. The CLI reads the files itself, so a private key never appears on the command line. */
 import { readFile, stat } from 'node:fs/promises';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import { callOperation, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
+import { callOperation, printAnswer } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 const fileBytesMax = 100_000;
 
 export async function run(run: Run): Promise<number> {
   const files = await Promise.all((run.params['chain'] as readonly string[]).map(pemIn));
-  show(run, await callOperation(run, { ...run.params, chain: files.join('\n') }));
+  printAnswer(run, await callOperation(run, { ...run.params, chain: files.join('\n') }));
   return 0;
 }
 

@@ -1,7 +1,7 @@
 /** Builds the confirmation prompt for `trellis site add` from a dry run. */
-import { callOperation } from '../../../daemon/sdk/cli.ts';
 import { sitePlanLines } from './views.ts';
-import type { Run, ToConfirm } from '../../../daemon/sdk/commands.ts';
+import { callOperation } from '../../../daemon/cli/show.ts';
+import type { Run, ToConfirm } from '../../../daemon/commands/spec.ts';
 
 export async function previewSiteAdd(run: Run): Promise<ToConfirm> {
   const answer = await callOperation<'site/add'>(run, { ...run.params, dryRun: true });

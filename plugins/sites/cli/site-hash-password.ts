@@ -3,12 +3,13 @@
  * the command line.
  */
 import { invalid } from '../../../daemon/base/errors.ts';
-import { callOperation, show, type Terminal } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
+import { callOperation, printAnswer } from '../../../daemon/cli/show.ts';
+import type { Terminal } from '../../../daemon/commands/terminal.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const password = await readPassword(run.terminal);
-  show(run, await callOperation(run, { ...run.params, password }, {}));
+  printAnswer(run, await callOperation(run, { ...run.params, password }, {}));
   return 0;
 }
 

@@ -16,10 +16,9 @@ import type {
   SiteRow,
 } from '../operations/site-answers.ts';
 import { listView, pairs, stateLabel, recordTable } from '../../../daemon/commands/layout.ts';
-import type { Style } from '../../../daemon/sdk/cli.ts';
-import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import type { Style, ViewContext } from '../../../daemon/commands/terminal.ts';
 
 export function sitePlanLines({
   headline,

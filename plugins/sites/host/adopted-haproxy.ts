@@ -6,11 +6,11 @@ import { existsSync } from 'node:fs';
 import { readFile, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeIfChanged } from '../../../daemon/system/atomic-file.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { mustRunTool, runTool } from '../../../daemon/system/tools.ts';
 import { namedFilesStamp } from './adopted-files.ts';
 import { hasSystemd } from '../../shared/unit.ts';
 import { sendSignal, isCode } from '../../../daemon/base/system-calls.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 const fileBytesMax = 4 << 20;
 const unit = 'haproxy.service';

@@ -3,7 +3,6 @@
  * a new set of configuration files and reloads haproxy.
  */
 import type { PluginContext } from '../../api.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { ConfigValidator, type Draft, type BalancerInput } from './config-validator.ts';
 import type { Control, Running } from './control.ts';
 import { parseFingerprint } from './draft.ts';
@@ -14,6 +13,7 @@ import { cannotBind, type BalancerProcess } from './process.ts';
 import { count } from '../../../crdt/listed.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { type SiteCount, readCounts } from './stats.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 /** Changes within this time after a reload are batched into one further reload. */
 const reloadGapMs = 2_000;

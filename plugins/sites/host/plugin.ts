@@ -27,7 +27,6 @@ import type {
 import type { DesiredBalancer } from '../schema/desired.ts';
 import { isHere } from '../../shared/addresses.ts';
 import { listenerOn } from '../../shared/port-owner.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { type Draft, type BalancerInput, tryOut, type Trial } from './config-validator.ts';
 import { AdoptedHaproxy, readAdopted, isStartedWith } from './adopted-haproxy.ts';
 import { chrootedLogSocket, fileStamp, socketDirectories } from './adopted-files.ts';
@@ -49,6 +48,7 @@ import { BalancerProcess, findHaproxy, unitName, type Program } from './process.
 import { programStamp } from '../../shared/find-program.ts';
 import { Installation } from '../../shared/installation.ts';
 import type { CertificateStore } from '../certificates/store.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 /** What the load balancer plugin needs from the daemon in addition to the desired state. */
 interface BalancerPorts {

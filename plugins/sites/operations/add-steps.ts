@@ -7,14 +7,15 @@ import { domainsOf, listenPorts, type ResolvedSite } from '../schema/resolve.ts'
 import { letsEncrypt } from '../schema/site-settings.ts';
 import { certificateStatuses } from '../certificates/status.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';
-import type { PlanAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { formatDnsStatus } from './format.ts';
 import type { NewService } from './new-service.ts';
 import type { BalancerLook, NameInDns, SiteAddAnswer } from './site-answers.ts';
 import { describePortConflict } from '../schema/balancer-fact.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import type { PlanAnswer } from '../../../daemon/answers/edit.ts';
 
 type Step = SiteAddAnswer['parts'][number];
 

@@ -7,10 +7,7 @@ import { z } from 'zod';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { resolveSites, balancersOf } from '../schema/resolve.ts';
 import { ClusterError, asClusterError, refuse } from '../../../daemon/base/errors.ts';
-import { handle, type ParamsOf, waitAtMost } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import { apply, compare, parse, parseOriginalText, wasApplied } from '../../../daemon/sdk/apply.ts';
-import { firstRoleName, inputsAfter } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { addSteps } from './add-steps.ts';
 import { isSettled } from './certificate-rows.ts';
@@ -21,6 +18,17 @@ import type { SiteAddAnswer, SiteRow } from './site-answers.ts';
 import { siteStatuses, siteName } from './site-rows.ts';
 import { waitForSites } from './wait-for-sites.ts';
 import { definedFields } from '../../../daemon/base/defined.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { waitAtMost } from '../../../daemon/operations/until.ts';
+import { apply } from '../../../daemon/operations/desired/run-apply.ts';
+import {
+  compare,
+  parse,
+  parseOriginalText,
+} from '../../../daemon/operations/desired/compare-file.ts';
+import { wasApplied } from '../../../daemon/operations/projects/project-settings.ts';
+import { firstRoleName } from '../../../daemon/operations/hosts/first-role.ts';
+import { inputsAfter } from '../../../daemon/operations/planning/plan-after.ts';
 
 const params = {
   port: z.union([z.string().min(1).max(500), z.int().transform(String)]).optional(),

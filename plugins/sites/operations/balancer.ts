@@ -12,29 +12,26 @@ import { adoptedPointer, programPathPattern } from '../schema/site-settings.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
 import { defaultConfigFile } from '../host/adopted-haproxy.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { desiredSite } from '../plan/render-balancer.ts';
-import {
-  callOf,
-  findHost,
-  handle,
-  runOn,
-  selfHost,
-  until,
-  type HostTools,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { queryFirewall } from '../../firewall/service.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { commit, editAndPlan, propose } from '../../../daemon/sdk/edits.ts';
 import type { BalancerLook, BalancerRow } from './site-answers.ts';
 import { balancerReports, type BalancerReport } from './site-rows.ts';
 import { balancerKey } from '../host/plugin.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { contentLines } from '../../../crdt/text.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { commit, editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { propose } from '../../../daemon/health/plans/proposal.ts';
 
 const path = z
   .string()
@@ -188,7 +185,7 @@ export async function waitForBalancers(
     });
   };
   const reported = new Set<string>();
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => {
       for (const { host: name, state, reason } of balancerRows(node)) {

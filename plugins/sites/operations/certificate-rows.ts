@@ -10,8 +10,8 @@ import {
   certificateStatuses,
 } from '../certificates/status.ts';
 import type { NodeOfSites, CertificateStatus } from '../certificates/status.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { CertificateRow } from './site-answers.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 const beingOrdered = 'the certificate is being ordered';
 

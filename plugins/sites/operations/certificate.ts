@@ -8,31 +8,23 @@ import { covers, readCertificate, type SiteCertificate } from '../certificates/p
 import { needsOf } from '../certificates/status.ts';
 import { formatUtcMinute } from '../certificates/alerts.ts';
 import { invalid, refuse } from '../../../daemon/base/errors.ts';
-import {
-  callOf,
-  handle,
-  isHome,
-  nearestHost,
-  runOn,
-  until,
-  type HostTools,
-  type ParamsOf,
-  notFound,
-} from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import {
-  editAndPlan,
-  editDocument,
-  tryDocument,
-  type EditOptions,
-} from '../../../daemon/sdk/edits.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { certificateRows, isSettled } from './certificate-rows.ts';
 import type { CertificatePutAnswer, CertificateRow } from './site-answers.ts';
 import { certificatesKey } from '../certificates/certificates.ts';
 import { flagOf } from '../../../crdt/file/field-reader.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { isHome } from '../../../daemon/member/self.ts';
+import { nearestHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
+import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
 
 const pem = z.string().max(200_000);
 /** Whether a certificate cannot have this name, because it has another meaning in a site's `tls` setting. */
@@ -124,7 +116,7 @@ function waitUntilActive(
   timeoutMs: number,
 ): Promise<CertificateRow> {
   const node = nodeOf(context);
-  return until(context, {
+  return pollUntil(context, {
     timeoutMs,
     check: () => {
       const row = certificateRows(node, context.clock.wallMs()).get(id);

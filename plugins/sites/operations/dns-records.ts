@@ -6,10 +6,10 @@ import type { HostView } from '../../../crdt/model.ts';
 import { domainsOf, type ResolvedSite } from '../schema/resolve.ts';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { addressesOf } from '../certificates/domain-check.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import type { DnsRecordRow, NameInDns } from './site-answers.ts';
 import { isPrivateAddress, publicAddressesOf } from '../../../crdt/addresses/public-address.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { hostFactOf } from '../../../daemon/health/state/host-rows.ts';
 
 export async function namesInDns(
   node: NodeApi,

@@ -8,11 +8,12 @@ import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type commands from '../commands.ts';
 import type { ImageHints } from '../../container-runtime.ts';
 import { ClusterError, asClusterError } from '../../../daemon/base/errors.ts';
-import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
-import { firstRoleName } from '../../../daemon/sdk/edits.ts';
-import { pushImage } from '../../../daemon/sdk/images.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import type { ParamsOf } from '../../../daemon/sdk/operations.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { firstRoleName } from '../../../daemon/operations/hosts/first-role.ts';
+import { pushImage } from '../../../daemon/operations/images/image.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 
 type Given = ParamsOf<(typeof commands)['site add']>;
 type ServiceOptions = Partial<Given> & { readonly image: string };

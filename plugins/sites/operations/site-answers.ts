@@ -2,8 +2,9 @@
  * Response types for sites, their load balancers and their certificates, shared with the CLI's views. These are a
  * stable API: add fields, but never change or remove one.
  */
-import type { EditAnswer, UnheardHost } from '../../../daemon/sdk/answers.ts';
 import type { RejectedResponse, RequestCount } from '../schema/balancer-fact.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import type { UnheardHost } from '../../../daemon/answers/unheard-host.ts';
 
 export interface SiteRow {
   readonly name: string;

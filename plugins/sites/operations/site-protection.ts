@@ -1,9 +1,9 @@
 /** Finds the sites that the loss of one host would leave without a working load balancer. */
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { balancersOf, resolveSites } from '../schema/resolve.ts';
 import { balancerReports, onHost } from './site-rows.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 type Reasons = ReturnType<NonNullable<OperationHooks['protection']>>;
 

@@ -6,12 +6,12 @@ import type { HostView } from '../../../crdt/model.ts';
 import { certificateId } from '../schema/certificate-id.ts';
 import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
 import { isWildcard, readSiteName } from '../../../crdt/addresses/site-name.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { poolKey, authPoolKey } from '../plan/render-balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
 import type { Site } from '../schema/site.ts';
 import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export interface BalancerReport {
   readonly host: HostView;

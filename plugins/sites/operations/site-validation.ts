@@ -7,13 +7,14 @@ import { covers } from '../certificates/pem.ts';
 import { certificateStatuses } from '../certificates/status.ts';
 import { shownNamesMax } from '../certificates/store.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { portClashes } from '../plan/site-warnings.ts';
-import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { apiDomains, apiService, apiSiteLevel } from '../../../crdt/addresses/api-site.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { isWildcard } from '../../../crdt/addresses/site-name.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
 
 const trialMsMax = 20_000;
 const askedMax = 3;

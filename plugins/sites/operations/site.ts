@@ -6,13 +6,9 @@ import { certificateId } from '../schema/certificate-id.ts';
 import { domainsOf, timeoutMsOf } from '../schema/resolve.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
 import { poolKey } from '../plan/render-balancer.ts';
-import { askHosts, callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
-import { wasApplied } from '../../../daemon/sdk/apply.ts';
 import commands from '../commands.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import { addOperation } from './add.ts';
 import { balancerOperations, inspectLocalBalancer, waitForBalancers } from './balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
@@ -22,6 +18,13 @@ import type { SiteDetails } from './site-answers.ts';
 import { siteStatuses, findSite, siteName } from './site-rows.ts';
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
+import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { wasApplied } from '../../../daemon/operations/projects/project-settings.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
 
 /** The bcrypt cost is low because haproxy computes the hash for every request. This value takes about 4 ms. */
 const costFactor = 6;

@@ -1,8 +1,9 @@
 /** Waits until the load balancers serve a site, and fails as soon as one of them reports that it cannot. */
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { reportStep, until } from '../../../daemon/sdk/operations.ts';
 import { siteStatuses, type SiteHostStatus } from './site-rows.ts';
+import { reportStep } from '../../../daemon/operations/progress.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
 
 /**
  * How long to wait before treating a load balancer's error as final, because its report may still describe the previous
@@ -32,7 +33,7 @@ export async function waitForSites(
   const { clock } = context;
   const [wanted, reported, beganMs] = [new Set(names), new Set<string>(), clock.monotonicMs()];
   let missing: readonly (SiteHostStatus & { readonly site: string })[] = [];
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs,
     check: () => {
       const own = siteStatuses(node, clock.wallMs()).filter(({ row }) => wanted.has(row.name));

@@ -7,7 +7,8 @@ import { fieldTitles } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
-import { changedFields, type PlannedService } from '../../../daemon/sdk/plan.ts';
+import { changedFields } from '../../../daemon/plan/explain/version-diff.ts';
+import type { PlannedService } from '../../../daemon/plan/explain/planned-services.ts';
 
 export function plannedSites(
   before: PlanInputs | null,

@@ -19,7 +19,6 @@ import {
 } from '../schema/resolve.ts';
 import type { DesiredView } from '../../api.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
-import { isEligible, type LiveInstance } from '../../../daemon/sdk/plan.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import { isWildcard, isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
@@ -32,6 +31,8 @@ import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
+import type { LiveInstance } from '../../../daemon/plan/render/render-input.ts';
 
 /**
  * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a

@@ -16,9 +16,9 @@ import {
   type ResolvedSite,
 } from '../schema/resolve.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
-import { isEligible } from '../../../daemon/sdk/plan.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { type ServedSite, servedSites } from './planned-sites.ts';
+import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
 
 export function siteWarnings(inputs: PlanInputs): readonly string[] {
   const own = resolveSites(inputs).flatMap((one) => {

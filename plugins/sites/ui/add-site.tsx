@@ -3,19 +3,16 @@
  * DNS records to create.
  */
 import { useSignal } from '@preact/signals';
-import { Check, confirmAction, Field, OperatorButton } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  at,
-  call,
-  discard,
-  draft,
-  go,
-  type Params,
-  route,
-  namesOf,
-} from '../../../daemon/sdk/ui-data.ts';
-import { Problem } from '../../../daemon/sdk/ui-parts.ts';
 import { useEffect } from 'preact/hooks';
+import { Check, Field } from '../../../daemon/ui/parts/forms.tsx';
+import { confirmAction } from '../../../daemon/ui/actions/action.ts';
+import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { at, go, route } from '../../../daemon/ui/route.ts';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { discard, draft } from '../../../daemon/ui/data/drafts.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { namesOf } from '../../../daemon/ui/data/store.ts';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 
 /** The text fields that are sent as parameters of `site/add`, with their hints. */
 const hints = {
@@ -36,7 +33,7 @@ const protocols = ['http', 'https', 'h2c'];
 async function showPlan(password: string): Promise<void> {
   const user = draft('site.user').value.trim();
   const hashed =
-    user + password === '' ? null : await call('site/hash-password', { user, password });
+    user + password === '' ? null : await callApi('site/hash-password', { user, password });
   const params: Record<string, string | string[]> = {};
   for (const name of Object.keys(hints)) {
     const text = draft(`site.${name}`).value.trim();

@@ -1,21 +1,16 @@
 /** The site list, with each site's status, service, load balancers and certificate. */
 import { formatCertificateStatus } from '../operations/format.ts';
 import type { SiteRow } from '../operations/site-answers.ts';
-import { at, nowMs, route, useSites } from '../../../daemon/sdk/ui-data.ts';
-import {
-  Badge,
-  Empty,
-  Filter,
-  filtered,
-  NameLink,
-  PageHead,
-  Reason,
-  statusLabel,
-  Table,
-  withNote,
-} from '../../../daemon/sdk/ui-parts.ts';
 import { AddSite } from './add-site.tsx';
 import { SitePage, toneOf } from './site-page.tsx';
+import { at, route } from '../../../daemon/ui/route.ts';
+import { nowMs } from '../../../daemon/ui/data/clock.ts';
+import { useSites } from '../../../daemon/ui/projects/summary.tsx';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { Empty, PageHead, Table, withNote } from '../../../daemon/ui/parts/page.tsx';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
+import { NameLink } from '../../../daemon/ui/parts/links.tsx';
+import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 
 const shownMax = 200;
 

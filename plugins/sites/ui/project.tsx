@@ -1,22 +1,14 @@
 /** The domains of a project, on its page. */
 import { siteCells } from './page.tsx';
-import {
-  type ProjectProps,
-  useSites,
-  servicesIn,
-  databasePorts,
-  at,
-} from '../../../daemon/sdk/ui-data.ts';
-import {
-  OperatorButton,
-  type Action,
-  optional,
-  ActionForm,
-  Field,
-  SelectField,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { useSignal } from '@preact/signals';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { useSites, servicesIn } from '../../../daemon/ui/projects/summary.tsx';
+import { databasePorts } from '../../../daemon/ui/services/open-ports.ts';
+import { at } from '../../../daemon/ui/route.ts';
+import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { optionalText, ActionForm, Field, SelectField } from '../../../daemon/ui/parts/forms.tsx';
+import { PageOrCard, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export default function Domains({ project }: ProjectProps) {
   const { data, problem } = useSites();
@@ -46,7 +38,7 @@ function DomainForm({ project }: ProjectProps) {
     params: {
       domain: name,
       service: service.value,
-      port: optional(port),
+      port: optionalText(port),
       tls: tls.value,
       noWait: true,
     },

@@ -5,22 +5,16 @@ import {
   formatRejectedResponse,
 } from '../operations/format.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
-import { at, go, nowMs, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  Badge,
-  Card,
-  ListTable,
-  MessageText,
-  NameLink,
-  PageHead,
-  Reason,
-  StatusIcon,
-  statusLabel,
-  type Tone,
-  Table,
-} from '../../../daemon/sdk/ui-parts.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import { at, go } from '../../../daemon/ui/route.ts';
+import { nowMs } from '../../../daemon/ui/data/clock.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { Badge, MessageText, Reason, StatusIcon } from '../../../daemon/ui/parts/status.tsx';
+import { Card, ListTable, PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
+import { NameLink } from '../../../daemon/ui/parts/links.tsx';
+import { statusLabel, type Tone } from '../../../daemon/ui/parts/tone.ts';
 
 /** The polling interval. The live stream does not include sites. */
 const pollIntervalMs = 3_000;

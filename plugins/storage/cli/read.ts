@@ -1,11 +1,12 @@
 /** Implements `trellis storage cat` and `storage cp`, which stream files from quarantined data. */
 import { mkdir, rm } from 'node:fs/promises';
-import { type Params, usageError } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { FileChunk } from '../operations/storage-answers.ts';
-import type { CallParams } from '../../../daemon/sdk/operations.ts';
-import { extract, withProgress } from '../../../daemon/sdk/cli-files.ts';
+import type { Params } from '../../../daemon/commands/client.ts';
+import { usageError } from '../../../daemon/commands/lookup.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
+import type { CallParams } from '../../../daemon/commands/call.ts';
+import { extractArchive, withProgress } from '../../../daemon/cli/archive-stream.ts';
 
 export async function run(run: Run): Promise<number> {
   const { directory, ...params } = run.params;
@@ -26,7 +27,7 @@ async function copy(run: Run, params: Params, directory: string): Promise<number
   // A new directory has no links that could redirect the files, and no files to overwrite.
   await mkdir(directory, { mode: 0o700 }).catch(fail);
   try {
-    await extract(withProgress(run, download(run, { ...params, tar: true })), directory);
+    await extractArchive(withProgress(run, download(run, { ...params, tar: true })), directory);
   } catch (error) {
     await rm(directory, { recursive: true, force: true });
     fail(error);

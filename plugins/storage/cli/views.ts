@@ -12,10 +12,9 @@ import type {
   VerifyAnswer,
 } from '../operations/storage-answers.ts';
 import { describeVerified } from '../verify-text.ts';
-import { state, table, when } from '../../../daemon/commands/layout.ts';
-import type { Style } from '../../../daemon/sdk/cli.ts';
-import type { ViewContext } from '../../../daemon/sdk/commands.ts';
+import { formatState, formatTable, when } from '../../../daemon/commands/layout.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import type { Style, ViewContext } from '../../../daemon/commands/terminal.ts';
 
 export function storageTable(rows: readonly StorageRow[], { style, params }: ViewContext): string {
   const lines = rows.flatMap((row) =>
@@ -43,7 +42,7 @@ export function storageTable(rows: readonly StorageRow[], { style, params }: Vie
   const shown = (cells: readonly string[]): readonly string[] =>
     params['verbose'] === true ? cells : cells.toSpliced(head.indexOf('EPOCH'), 1);
   const text =
-    table(shown(head), lines.map(shown), style) ||
+    formatTable(shown(head), lines.map(shown), style) ||
     'no storage is configured, and no host reports any storage data';
   const notes = [
     ...rows.flatMap(({ name, lostWrites: lost }) =>
@@ -66,7 +65,7 @@ export function snapshotTable(
     hosts.join(', '),
   ]);
   return [
-    table(['ID', 'LABEL', 'TIME', 'KEPT AS', 'HOSTS'], rows, style).trimEnd() ||
+    formatTable(['ID', 'LABEL', 'TIME', 'KEPT AS', 'HOSTS'], rows, style).trimEnd() ||
       `no snapshots of ${name} were found`,
     ...unreachable.map(({ host, reason }) =>
       style.warn(`${host} ${reason}, so its snapshots are not listed`),
@@ -131,7 +130,7 @@ function replicaRow(row: StorageRow, copy: StorageCopyRow, style: Style): string
   const label = copy.state === 'active' ? 'primary' : copy.state;
   return [
     copy.host,
-    state(copy.isAlive ? label : 'dead', style),
+    formatState(copy.isAlive ? label : 'dead', style),
     copy.epoch === 0 ? '' : String(copy.epoch),
     lagText(row, copy),
     copy.bytes === 0 ? '' : formatBytes(copy.bytes),

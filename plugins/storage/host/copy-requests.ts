@@ -4,13 +4,13 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DesiredStorage } from '../../api.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { CopyError } from './copy-error.ts';
 import type { ManagedStorage } from './managed.ts';
 import type { StorageStream } from './ports.ts';
 import { NoRoomError } from './disk-space.ts';
 import { bytesPart, firstRequest, jsonPart, keepAliveMs, withTimeouts } from './wire.ts';
 import type { Timers } from '../../timers.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 /** The maximum number of concurrent transfers. The limit is per storage, so that a large one does not delay the others. */
 const servedMax = 16;

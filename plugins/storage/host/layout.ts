@@ -43,8 +43,8 @@ import {
 } from './state.ts';
 import { existsSync } from 'node:fs';
 import { jsonOrNull } from '../../../crdt/json.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { orNull } from '../../../daemon/base/system-calls.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 export interface Lost {
   readonly elsewhere: number;

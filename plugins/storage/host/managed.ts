@@ -12,7 +12,6 @@ import type {
 } from '../../../crdt/facts/storage-fact.ts';
 import { replicatedName } from '../../../crdt/storage-path.ts';
 import type { DesiredInstance, DesiredStorage, PluginContext } from '../../api.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { withView, type StorageView } from './backup-view.ts';
 import { ImageRecord, type PlannedImages } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
@@ -40,6 +39,7 @@ import type { Eligibility } from '../../storage-api.ts';
 import { lacksCurrentStandby, waitForReplicas } from './wait-for-replicas.ts';
 import { Verifier } from './verify/verifier.ts';
 import { lostCode } from './directory-identity.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 export interface ManagedOptions extends HostParts {
   readonly desired: DesiredStorage;

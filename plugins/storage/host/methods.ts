@@ -4,7 +4,6 @@
  */
 import type { ReplicationMethod, StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../api.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { pathProblem } from './btrfs/support.ts';
@@ -14,6 +13,7 @@ import { bootId } from './files.ts';
 import { Layout } from './layout.ts';
 import type { Replicator, StorageParts } from './replicator.ts';
 import { RsyncReplicator } from './rsync/replicator.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 /** New storage waits this long for the other hosts to report whether they support snapshots. */
 const reportsWaitMs = 3_000;

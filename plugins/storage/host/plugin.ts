@@ -35,7 +35,6 @@ import { writeRelay } from './rsync/copy.ts';
 import type { MovedFiles, MoveOptions, RunningStorage } from './running-storage.ts';
 import { pollIntervalMs, StorageStatus } from './storage-status.ts';
 import type { VerifyOptions, VerifyOutcome } from './verify/verifier.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import {
   storageDriver,
   type BackingDiskState,
@@ -45,6 +44,7 @@ import {
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import { rsyncFault } from './programs.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 const publishEveryMs = 500;
 /**

@@ -1,6 +1,6 @@
 /** Deletes quarantined replicas once this host has a new replica that includes all their data. */
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import type { StorageParts } from './replicator.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 /** Deletes the replica from the previous replication method. */
 export async function dropConverted({ status, layout, context }: StorageParts): Promise<void> {

@@ -26,13 +26,13 @@ import {
 } from '../../../crdt/storage-path.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { Disks, type Disk, type PathLocation } from '../../shared/disks.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { bytesIn } from '../../../daemon/system/disk-usage.ts';
 import { findLeftovers, isReplicaElsewhere, type Leftovers } from './path-registry.ts';
 import { keptDataMax, type ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import { relative } from 'node:path';
 import type { QuarantinedData } from './quarantine.ts';
+import { reasonOf } from '../../../daemon/base/errors.ts';
 
 const leftoverRestMsMax = 5_000;
 

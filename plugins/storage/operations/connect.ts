@@ -8,15 +8,16 @@ import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import { mountProblem } from '../../../daemon/system/container.ts';
 import type { StoragePorts } from '../host/ports.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import { pauseEveryMs, resolveProfile } from '../../../daemon/sdk/leases.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
+import { pauseEveryMs } from '../../../daemon/lease/holder/gate.ts';
+import { resolveProfile } from '../../../daemon/lease/profiles.ts';
+import { askOtherHosts } from '../../../daemon/operations/data/copy-survey.ts';
 import {
-  askOtherHosts,
   isOfEarlierRun,
   rememberedNumbers,
   storageFactFilter,
   storageLease,
-} from '../../../daemon/sdk/storage.ts';
-import type { HostContext } from '../../../daemon/process/plugin.ts';
+} from '../../../daemon/exclusive/storage-facts.ts';
 
 export function storagePorts(context: HostContext): StoragePorts {
   const { node, network } = context.member;

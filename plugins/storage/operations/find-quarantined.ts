@@ -4,11 +4,15 @@ import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
-import { storageFactOf } from '../../../daemon/sdk/storage.ts';
-import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
-import { findHost, forbidden, selfHost, notFound } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { workDirectory } from '../host/files.ts';
+import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import { forbidden } from '../../../daemon/operations/environments/access.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
 
 export interface QuarantineParams {
   readonly env?: string | undefined;

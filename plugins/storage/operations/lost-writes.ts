@@ -5,17 +5,14 @@
 import type { Failover } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import {
-  formatSpan,
-  newestReport,
-  reportsOn,
-  type HostReport,
-} from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice } from '../quarantine/text.ts';
 import type { LostWrites } from './storage-answers.ts';
 import { objectRefs, type Symptom } from '../../../daemon/base/problem.ts';
 import { utcSecond } from '../../../daemon/base/timestamps.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { formatSpan } from '../../../daemon/health/state/storage-copies.ts';
+import { newestReport, reportsOn, type HostReport } from '../../../daemon/health/state/replicas.ts';
 
 /** How long the data that was abandoned with a host is reported. The audit log keeps it permanently. */
 const abandonedShownMs = 7 * 86_400_000;
@@ -93,8 +90,8 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
   return {
     host,
     aside: quarantine,
-    at: isoOf(atMs),
-    dataAt: dataAtMs === null ? null : isoOf(dataAtMs),
+    at: isoTime(atMs),
+    dataAt: dataAtMs === null ? null : isoTime(dataAtMs),
     missingMs,
     text: `failed over to ${primary.host.name} with ${data}; ${describeWrites(missingMs)} ${whereabouts}`,
     todo: recoveryAdvice(storage.name, host, quarantine),

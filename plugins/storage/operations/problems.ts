@@ -1,10 +1,10 @@
 /** Reports problems with the verification of replicas, and with the disks that storage is on. */
 import { objectRefs, type Symptom } from '../../../daemon/base/problem.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { reportsOn } from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
 import { describeDifference } from '../verify-text.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { reportsOn } from '../../../daemon/health/state/replicas.ts';
 
 /** Returns a problem for each host that still has a replica which was quarantined because it differed. */
 export function differenceProblems(node: NodeApi): readonly Symptom[] {

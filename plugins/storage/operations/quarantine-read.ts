@@ -1,8 +1,6 @@
 /** `trellis storage quarantined`, `files`, `cat` and `cp`: list quarantined data, and read it on the host that has it. */
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import { callOf, handle, runOn, type TypedCall } from '../../../daemon/sdk/operations.ts';
-import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { archiveIn, listFiles, readFileIn } from '../host/quarantined-files.ts';
@@ -10,7 +8,11 @@ import { quarantineCommands as commands } from '../quarantine/commands.ts';
 import { findReadable, type QuarantineParams } from './find-quarantined.ts';
 import type { FileChunk } from './storage-answers.ts';
 import { storageRows } from './storage-rows.ts';
-import { storageNotFound } from '../../../daemon/sdk/storage.ts';
+import { callOf, type TypedCall } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import { storageNotFound } from '../../../daemon/health/state/replicas.ts';
 
 type Given = QuarantineParams & { readonly path: string };
 

@@ -6,11 +6,12 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
-import { storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
 import { allLostWrites } from './lost-writes.ts';
 import { objectRefs, type Symptom } from '../../../daemon/base/problem.ts';
-import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
+import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
 
 /** A quarantined directory and the name of the host that has it. */
 interface Quarantined {

@@ -5,17 +5,17 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { objectRefs, type Symptom, type BackgroundWork } from '../../../daemon/base/problem.ts';
+import { replicaLagMsMax } from '../../storage-api.ts';
+import type { Storage } from '../../../crdt/objects.ts';
+import { isOnline } from '../../../crdt/model.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 import {
   mayRunStorage,
   placementOf,
   reportsOn,
   type HostReport,
-} from '../../../daemon/sdk/storage.ts';
-import { objectRefs, type Symptom, type BackgroundWork } from '../../../daemon/base/problem.ts';
-import { replicaLagMsMax } from '../../storage-api.ts';
-import type { Storage } from '../../../crdt/objects.ts';
-import { isOnline } from '../../../crdt/model.ts';
+} from '../../../daemon/health/state/replicas.ts';
 
 /**
  * Why a replica cannot take over.

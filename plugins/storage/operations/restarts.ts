@@ -2,10 +2,14 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { isInstanceReady, liveInstances, type LiveInstance } from '../../../daemon/sdk/services.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { until } from '../../../daemon/sdk/operations.ts';
-import { isJob } from '../../../daemon/sdk/plan.ts';
+import {
+  isInstanceReady,
+  liveInstances,
+  type LiveInstance,
+} from '../../../daemon/health/state/live-instances.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import { isJob } from '../../../daemon/plan/render/render-settings.ts';
 
 /** Runs `work`, which restarts the storage's services on `host`, and waits for the instances that were ready before. */
 export async function withRestart<T>(
@@ -30,7 +34,7 @@ export async function withRestart<T>(
     before.filter((one) => isWanted(one) && !isBack(one)).map(({ fact }) => fact.service);
   if (pending().length === 0) return result;
   context.progress(`waiting for ${listed(pending())} to start again`);
-  await until(context, {
+  await pollUntil(context, {
     timeoutMs: undefined,
     check: () => pending().length === 0 || null,
     isProgressing: () =>

@@ -4,26 +4,23 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';
 import { ClusterError, refuse, invalid } from '../../../daemon/base/errors.ts';
-import {
-  askHosts,
-  callOf,
-  isHome,
-  parseTime,
-  selfHost,
-  type HostTools,
-  notFound,
-} from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { isoOf } from '../../../daemon/sdk/cluster.ts';
-import { reportsOn } from '../../../daemon/sdk/storage.ts';
 import type { SnapshotRow, SnapshotsAnswer } from './storage-answers.ts';
 import { storageKey } from '../host/running-storage.ts';
+import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { isHome, selfHost } from '../../../daemon/member/self.ts';
+import { parseTime } from '../../../daemon/operations/time-param.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
+import { reportsOn } from '../../../daemon/health/state/replicas.ts';
 
 const answerWaitMs = 5_000;
 
 export function snapshotRow(snapshot: ListedSnapshot, host: string): SnapshotRow {
   const { label, atMs, reason } = snapshot;
-  return { id: snapshotId(snapshot), label, at: isoOf(atMs), reason, hosts: [host] };
+  return { id: snapshotId(snapshot), label, at: isoTime(atMs), reason, hosts: [host] };
 }
 
 /** Lists a storage's snapshots on all of its hosts or, with `isLocal`, on this host only. */
@@ -82,7 +79,7 @@ export function findSnapshot(
   const before = snapshots.findLast(({ at }) => Date.parse(at) <= Date.parse(moment));
   if (before !== undefined) return before;
   refuse(
-    `${name} has no snapshot from ${isoOf(Date.parse(moment))} or earlier`,
+    `${name} has no snapshot from ${isoTime(Date.parse(moment))} or earlier`,
     `list its snapshots with \`${list}\``,
   );
 }

@@ -5,25 +5,23 @@ import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
-import {
-  formatSpan,
-  mayHaveHadRole,
-  rememberedNumbers,
-  servicesOn,
-  storageFactFilter,
-  storageFactOf,
-  storageLease,
-  withCopySets,
-  type CopySurvey,
-  type SoleCopy,
-} from '../../../daemon/sdk/storage.ts';
-import { isVoterMajority } from '../../../daemon/sdk/leases.ts';
-import { hasHeardFromOthers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { primaryIncludes, replicaOf } from '../includes-version.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
-import { envDoc } from '../../../daemon/node-api.ts';
+import { envDoc, type NodeApi } from '../../../daemon/node-api.ts';
+import { formatSpan, mayHaveHadRole } from '../../../daemon/health/state/storage-copies.ts';
+import {
+  rememberedNumbers,
+  storageFactFilter,
+  storageFactOf,
+  storageLease,
+} from '../../../daemon/exclusive/storage-facts.ts';
+import { servicesOn } from '../../../daemon/health/state/replicas.ts';
+import { withCopySets } from '../../../daemon/exclusive/copy-sets.ts';
+import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
+import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
+import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
 
 interface Evidence {
   readonly survey: CopySurvey;

@@ -2,7 +2,7 @@
  * Response types for storage, shared with the CLI's views. These are a stable API: add fields, but never change or
  * remove one.
  */
-import type { UnheardHost } from '../../../daemon/sdk/answers.ts';
+import type { UnheardHost } from '../../../daemon/answers/unheard-host.ts';
 
 /**
  * Quarantined data: files that Trellis moved to a directory next to the storage's path, because they were in the way or

@@ -9,17 +9,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { findStorage } from '../../../daemon/sdk/storage.ts';
-import {
-  callOf,
-  handle,
-  runOn,
-  type HostTools,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { bytesIn } from '../../../daemon/system/disk-usage.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
@@ -31,6 +21,14 @@ import { findReadable } from './find-quarantined.ts';
 import { omittedMounts, scratchNames, scratchServices } from './scratch-services.ts';
 import type { CloneAnswer } from './storage-answers.ts';
 import { orNull } from '../../../daemon/base/system-calls.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { findStorage } from '../../../daemon/health/state/replicas.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
 
 type Given = ParamsOf<(typeof commands)['storage clone']>;
 

@@ -5,10 +5,20 @@ import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { callOf, handle, runOn, selfHost, type HostTools } from '../../../daemon/sdk/operations.ts';
-import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import { isBeforeConvert } from './quarantined-data.ts';
+import { withRestart } from './restarts.ts';
+import type { ConvertAnswer } from './storage-answers.ts';
+import { withPluginError } from './storage-plugin.ts';
+import { storageKey } from '../host/running-storage.ts';
+import commands from '../commands.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
 import {
   assertReplicated,
   findStorage,
@@ -17,13 +27,7 @@ import {
   requirePrimary,
   servicesOn,
   snapshotProblems,
-} from '../../../daemon/sdk/storage.ts';
-import { isBeforeConvert } from './quarantined-data.ts';
-import { withRestart } from './restarts.ts';
-import type { ConvertAnswer } from './storage-answers.ts';
-import { withPluginError } from './storage-plugin.ts';
-import { storageKey } from '../host/running-storage.ts';
-import commands from '../commands.ts';
+} from '../../../daemon/health/state/replicas.ts';
 
 const progressIntervalMs = 500;
 const standbysMsMax = 15_000;

@@ -5,10 +5,6 @@ import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { invalid, refuse } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { leaseWorld } from '../../../daemon/sdk/leases.ts';
-import { callOf, handle, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
-import { findStorage, requirePrimary } from '../../../daemon/sdk/storage.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { bytesIn } from '../../../daemon/system/disk-usage.ts';
@@ -21,6 +17,13 @@ import { storageKey } from '../host/running-storage.ts';
 import { primariesOf, replicateReplaced, stopStartCommands, usersOf } from '../service.ts';
 import type { StorageCopyAnswer } from './storage-answers.ts';
 import { withPluginError } from './storage-plugin.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { findStorage, requirePrimary } from '../../../daemon/health/state/replicas.ts';
 
 const checkEveryMs = 100;
 

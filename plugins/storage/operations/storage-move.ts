@@ -2,18 +2,7 @@
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
-import { findStorage, reportsOn } from '../../../daemon/sdk/storage.ts';
-import {
-  callOf,
-  findHost,
-  forbidden,
-  handle,
-  runOn,
-  selfHost,
-  type HostTools,
-} from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type Operation } from '../../../daemon/operations/operation.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { stopStartCommands, usersOf } from '../service.ts';
@@ -22,6 +11,14 @@ import type { StorageMoveAnswer } from './storage-answers.ts';
 import { withPluginError } from './storage-plugin.ts';
 import { isAllowedPath } from '../../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
+import { findStorage, reportsOn } from '../../../daemon/health/state/replicas.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { forbidden } from '../../../daemon/operations/environments/access.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export function moveOperation(tools: HostTools): Operation {
   return handle(commands['storage move'], async (context, given): Promise<StorageMoveAnswer> => {

@@ -1,7 +1,7 @@
 /** Helpers that the storage operations share. */
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import type { ParamsOf } from '../../../daemon/sdk/operations.ts';
 import type commands from '../commands.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 
 export type StorageParams<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 

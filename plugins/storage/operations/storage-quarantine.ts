@@ -2,13 +2,9 @@
 import type { HostView } from '../../../crdt/model.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { callOf, handle, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { holderOfStorage, hostName, leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { findQuarantined } from './find-quarantined.ts';
-import { findStorage, storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { otherCopies } from './quarantined-data.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import commands from '../commands.ts';
@@ -16,6 +12,16 @@ import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
 import { replicateReplaced, stopStartCommands, usersOf } from '../service.ts';
 import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { holderOfStorage, hostName } from '../../../daemon/health/state/lease-view.ts';
+import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import { findStorage } from '../../../daemon/health/state/replicas.ts';
+import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
 
 type Given = StorageParams<'storage restore'>;
 
@@ -38,7 +44,7 @@ async function restore(tools: HostTools, { storage, name }: ReportedQuarantine):
 
 function formatQuarantined({ path, name, atMs, bytes }: ReportedQuarantine): string {
   const size = bytes === null ? 'size not measured yet' : formatBytes(bytes);
-  const at = isoOf(atMs).slice(0, 16).replace('T', ' ');
+  const at = isoTime(atMs).slice(0, 16).replace('T', ' ');
   return `${name} of ${path} (quarantined at ${at} UTC, ${size})`;
 }
 

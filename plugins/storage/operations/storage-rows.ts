@@ -5,15 +5,19 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { methodIn, reportsOn, servicesOn, storageFactOf } from '../../../daemon/sdk/storage.ts';
-import { holderOf, hostName, quorumOf, type LeaseWorld } from '../../../daemon/sdk/leases.ts';
 import { volumeNamed } from '../../block/service.ts';
 import { quarantineReason } from '../quarantine/text.ts';
 import { directoryOf } from './find-quarantined.ts';
 import { lostWrites } from './lost-writes.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
 import { storageTopic, type ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { methodIn, reportsOn, servicesOn } from '../../../daemon/health/state/replicas.ts';
+import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
+import { holderOf, hostName, type LeaseWorld } from '../../../daemon/health/state/lease-view.ts';
+import { quorumOf } from '../../../daemon/health/state/quorum.ts';
 
 /** Lists the configured storage by name, followed by the remains of removed storage by path. */
 export function storageRows(world: LeaseWorld): StorageRow[] {
@@ -187,7 +191,7 @@ function hostRow(node: NodeApi, host: HostView, storageId: string | null): Stora
     hasFiles: copy?.hasFiles ?? null,
     use: copy?.use ?? 0,
     ...(copy?.progress !== undefined && { progress: copy.progress }),
-    ...(verifiedAtMs !== undefined && { verifiedAt: isoOf(verifiedAtMs) }),
+    ...(verifiedAtMs !== undefined && { verifiedAt: isoTime(verifiedAtMs) }),
     asides: [],
   };
 }
@@ -201,7 +205,7 @@ function quarantineRows(
     const { name, bytes, atMs } = quarantined;
     const path = directoryOf(quarantined);
     const reason = quarantineReason(name);
-    return { name, bytes, at: isoOf(atMs), path, reason };
+    return { name, bytes, at: isoTime(atMs), path, reason };
   });
 }
 

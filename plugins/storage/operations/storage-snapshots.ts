@@ -4,26 +4,8 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import {
-  callOf,
-  findHost,
-  handle,
-  runOn,
-  selfHost,
-  until,
-  type HostTools,
-} from '../../../daemon/sdk/operations.ts';
-import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import {
-  assertReplicated,
-  findStorage,
-  methodIn,
-  reportsOn,
-  requirePrimary,
-  servicesOn,
-} from '../../../daemon/sdk/storage.ts';
 import { findSnapshot, listSnapshots, snapshotRow } from './snapshot-list.ts';
 import type { RollbackAnswer, SnapshotAnswer, SnapshotRow } from './storage-answers.ts';
 import { withPluginError, type StorageParams } from './storage-plugin.ts';
@@ -32,6 +14,21 @@ import { withRestart } from './restarts.ts';
 import { storageKey } from '../host/running-storage.ts';
 import commands from '../commands.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import {
+  assertReplicated,
+  findStorage,
+  methodIn,
+  reportsOn,
+  requirePrimary,
+  servicesOn,
+} from '../../../daemon/health/state/replicas.ts';
 
 const nextSnapshotWaitMs = 10_000;
 
@@ -133,7 +130,7 @@ async function removeHere(
   // A standby uses its newest snapshot as its replica. If that is the one to delete, first wait for the next snapshot
   // to arrive from the primary.
   if (plugin.facts().storage.find((row) => row.id === storage.id)?.state !== 'active')
-    await until(context, {
+    await pollUntil(context, {
       timeoutMs: nextSnapshotWaitMs,
       check: () => (plugin.snapshots(storage.id).at(-1)?.name === name ? null : true),
       timedOut: () =>

@@ -3,14 +3,19 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import { findStorage, reportsOn, type HostReport } from '../../../daemon/sdk/storage.ts';
-import { callOf, handle, runOn, selfHost, type HostTools } from '../../../daemon/sdk/operations.ts';
-import { holderOfStorage, leaseWorld, type LeaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { VerifiedReplica, VerifyAnswer } from './storage-answers.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
+import { findStorage, reportsOn, type HostReport } from '../../../daemon/health/state/replicas.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import { runOn } from '../../../daemon/operations/find-host.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { holderOfStorage, type LeaseWorld } from '../../../daemon/health/state/lease-view.ts';
+import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
 
 const progressIntervalMs = 2_000;
 

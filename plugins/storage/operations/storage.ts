@@ -12,22 +12,8 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
 import { storagePathProblem } from '../../../crdt/storage-path.ts';
 import { invalid } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { findStorage, storageFactOf, storageFilesOf } from '../../../daemon/sdk/storage.ts';
-import { removeObject } from '../../../daemon/sdk/apply.ts';
-import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import {
-  callOf,
-  findHost,
-  forbidden,
-  handle,
-  runOn,
-  type HostTools,
-} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
-import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, refuseUnseen } from '../../../daemon/sdk/edits.ts';
 import { quarantineOperations } from './storage-quarantine.ts';
 import { quarantineReadOperations } from './quarantine-read.ts';
 import { cloneOperation } from './storage-clone.ts';
@@ -45,6 +31,18 @@ import { inspectPath } from '../host/files.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { assertMayInitialize } from '../service.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { findStorage } from '../../../daemon/health/state/replicas.ts';
+import { storageFactOf, storageFilesOf } from '../../../daemon/exclusive/storage-facts.ts';
+import { removeObject } from '../../../daemon/operations/desired/remove-objects.ts';
+import type { EditAnswer } from '../../../daemon/answers/edit.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { forbidden } from '../../../daemon/operations/environments/access.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import { editAndPlan, refuseUnseen } from '../../../daemon/operations/planning/planning.ts';
 
 export function storageOperations(tools: HostTools): readonly Operation[] {
   return [

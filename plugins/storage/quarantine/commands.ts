@@ -1,11 +1,10 @@
 /** Commands that inspect quarantined data without changing it. */
-import { command, section, typed, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   confirmDryRun,
   dryRunFlag,
   mutation,
-  reads,
+  readOnlyAccess,
   stringFlag,
 } from '../../../daemon/commands/flags.ts';
 import { hereParam, quarantineArgs, quarantineHostFlag, storageArg } from '../cli/arguments.ts';
@@ -16,10 +15,12 @@ import type {
   QuarantinedRow,
   ReadAnswer,
 } from '../operations/storage-answers.ts';
-import { ago, table, when } from '../../../daemon/commands/layout.ts';
+import { formatElapsed, formatTable, when } from '../../../daemon/commands/layout.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { inspectAdvice } from './text.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import { command, section, typed } from '../../../daemon/commands/command.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
 
 const readsData = { access: 'operator', privilege: 'depends', isMutation: false } as const;
 const pathArg = { name: 'PATH', param: 'path', min: 1, max: 4_096 } as const;
@@ -27,7 +28,7 @@ const pathArg = { name: 'PATH', param: 'path', min: 1, max: 4_096 } as const;
 export const quarantineCommands = section('leases', {
   'storage quarantined': command({
     summary: 'List quarantined data with its host, path, age, size and reason',
-    ...reads,
+    ...readOnlyAccess,
     positionals: [{ ...storageArg, isOptional: true }],
     examples: ['trellis storage quarantined', 'trellis storage quarantined shop'],
     answer: typed<readonly QuarantinedRow[]>(),
@@ -115,7 +116,7 @@ function quarantineTable(rows: readonly QuarantinedRow[], { style }: ViewContext
     storage,
     name,
     host,
-    ago(Math.max(0, Date.now() - Date.parse(at))),
+    formatElapsed(Math.max(0, Date.now() - Date.parse(at))),
     bytes === null ? '' : formatBytes(bytes),
     path,
     reason,
@@ -124,7 +125,7 @@ function quarantineTable(rows: readonly QuarantinedRow[], { style }: ViewContext
   const { storage, name, host } = first;
   const discard = `delete them permanently with \`trellis storage discard ${shellQuote(storage)} ${name} --host ${host}\``;
   const advice = [inspectAdvice(storage, name, host), discard].map((line) => style.dim(line));
-  return [table(head, lines, style), ...advice].join('\n');
+  return [formatTable(head, lines, style), ...advice].join('\n');
 }
 
 function fileTable({ entries, isCut }: FilesAnswer, { style }: ViewContext): string {
@@ -135,7 +136,7 @@ function fileTable({ entries, isCut }: FilesAnswer, { style }: ViewContext): str
     when(modifiedAt),
     `${name}${type === 'directory' ? '/' : ''}${target === undefined ? '' : ` -> ${target}`}`,
   ]);
-  const text = table(['MODE', 'OWNER', 'SIZE', 'MODIFIED', 'NAME'], lines, style);
+  const text = formatTable(['MODE', 'OWNER', 'SIZE', 'MODIFIED', 'NAME'], lines, style);
   const note = `only ${entries.length} entries are listed; \`trellis storage cp\` copies all of them`;
   return isCut ? `${text}${style.warn(note)}` : text || 'the directory is empty';
 }

@@ -4,30 +4,23 @@
  */
 import { useState } from 'preact/hooks';
 import type { AsideRow, StorageCopyRow, StorageRow } from '../operations/storage-answers.ts';
-import { at, missingPermission, store, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { ActionButton, Menu, OperatorButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  Age,
-  ago,
-  Badge,
-  ButtonLink,
-  DataTable,
-  Filter,
-  filtered,
-  MessageText,
-  NameLink,
-  PageHead,
-  Reason,
-  Row,
-  ServiceLinks,
-  Warning,
-  withNote,
-} from '../../../daemon/sdk/ui-parts.ts';
 import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
 import { QuarantinedFiles } from './quarantined-files.tsx';
 import { Snapshots } from './snapshots.tsx';
 import { describeVerified } from '../verify-text.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
+import { at } from '../../../daemon/ui/route.ts';
+import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
+import { store } from '../../../daemon/ui/data/store.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { ActionButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { Menu } from '../../../daemon/ui/parts/menu.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { Age, ago } from '../../../daemon/ui/parts/age.tsx';
+import { Badge, MessageText, Reason, Warning } from '../../../daemon/ui/parts/status.tsx';
+import { ButtonLink, NameLink, ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
+import { DataTable, PageHead, Row, withNote } from '../../../daemon/ui/parts/page.tsx';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
 
 /** The polling interval. The live stream does not include the replication status. */
 const pollIntervalMs = 10_000;

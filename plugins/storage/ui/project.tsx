@@ -1,7 +1,9 @@
 /** The replicas of a project's data, on its page. */
 import { StorageCard } from './page.tsx';
-import { type ProjectProps, usePolled, isStorageOf } from '../../../daemon/sdk/ui-data.ts';
-import { Problem } from '../../../daemon/sdk/ui-parts.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { isStorageOf } from '../../../daemon/ui/projects/summary.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 
 export default function ProjectStorage({ project }: ProjectProps) {
   const { data, problem } = usePolled('storage/ls', {}, 5_000);

@@ -1,17 +1,16 @@
 /** A dialog that browses quarantined data and downloads files from it. */
 import { useState } from 'preact/hooks';
-import {
-  call,
-  fromBase64,
-  save,
-  useAnswer,
-  useRequest,
-  type Params,
-} from '../../../daemon/sdk/ui-data.ts';
-import { Button, Dialog } from '../../../daemon/sdk/ui-actions.ts';
-import { Clock, Problem, Table } from '../../../daemon/sdk/ui-parts.ts';
 import type { FileEntry } from '../operations/storage-answers.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { fromBase64, save } from '../../../daemon/ui/data/bytes.ts';
+import { useAnswer, useRequest } from '../../../daemon/ui/data/requests.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { Clock } from '../../../daemon/ui/parts/age.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
+import { Table } from '../../../daemon/ui/parts/page.tsx';
 
 /** The browser keeps a download in memory until it is complete. */
 const downloadBytesMax = 256 << 20;
@@ -68,6 +67,8 @@ export function QuarantinedFiles({ of }: Props) {
 
 async function readFile(params: Params<'storage/cat'>): Promise<Blob> {
   const parts: Uint8Array<ArrayBuffer>[] = [];
-  await call('storage/cat', params, { onData: ({ bytes }) => void parts.push(fromBase64(bytes)) });
+  await callApi('storage/cat', params, {
+    onData: ({ bytes }) => void parts.push(fromBase64(bytes)),
+  });
   return new Blob(parts);
 }

@@ -1,7 +1,7 @@
 /** Describes the status of a storage on one host, like `trellis storage ls`. */
 import type { StorageCopyRow, StorageRow } from '../operations/storage-answers.ts';
-import type { Tone } from '../../../daemon/sdk/ui-parts.ts';
 import { duration } from '../../../daemon/ui/parts/format.ts';
+import type { Tone } from '../../../daemon/ui/parts/tone.ts';
 
 export interface ReplicaStatus {
   readonly tone: Tone;

@@ -1,8 +1,11 @@
 /** Lists the snapshots of one storage, with buttons to take, restore and delete them. */
 import type { SnapshotRow } from '../operations/storage-answers.ts';
-import { useAnswer } from '../../../daemon/sdk/ui-data.ts';
-import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import { Clock, Problem, Table } from '../../../daemon/sdk/ui-parts.ts';
+import { useAnswer } from '../../../daemon/ui/data/requests.ts';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { Clock } from '../../../daemon/ui/parts/age.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
+import { Table } from '../../../daemon/ui/parts/page.tsx';
 
 /** Shows the snapshots of a storage, and reloads them whenever the `refresh` key changes. */
 export function Snapshots({ name, refresh }: { readonly name: string; readonly refresh: string }) {

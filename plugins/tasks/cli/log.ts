@@ -1,18 +1,14 @@
 /** Implements `trellis task log`, and prints the output of tasks. */
-import {
-  plainText,
-  show,
-  callOperation,
-  progressHooks,
-  type Params,
-} from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
 import type { TaskList, TaskOutput } from '../answers.ts';
 import { formatNote, formatState } from '../format.ts';
+import { plainText } from '../../../daemon/commands/plain-text.ts';
+import { printAnswer, callOperation, progressHooks } from '../../../daemon/cli/show.ts';
+import type { Params } from '../../../daemon/commands/client.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 export async function run(run: Run): Promise<number> {
   const answer = await callWithOutput<TaskList>(run, run.params);
-  if (run.options.isJson) show(run, answer);
+  if (run.options.isJson) printAnswer(run, answer);
   else for (const text of answer.warnings) run.terminal.note(`warning: ${plainText(text)}`);
   return 0;
 }

@@ -2,13 +2,14 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { askForConfirmation, callOperation, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
 import type { TaskRunAnswer } from '../answers.ts';
 import { hasSucceeded } from '../format.ts';
 import { callWithOutput } from './log.ts';
 import { runResult } from './views.ts';
+import { askForConfirmation } from '../../../daemon/commands/confirm.ts';
+import { callOperation, printAnswer } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 const scriptBytesMax = 64 << 10;
 
@@ -24,7 +25,7 @@ export async function run(run: Run): Promise<number> {
     'tasks that have started keep running; list them with `trellis task ls`',
   );
   const answer = await callWithOutput<TaskRunAnswer>(run, params);
-  show(run, answer, runResult);
+  printAnswer(run, answer, runResult);
   const hasWaited = params['wait'] === true || params['serial'] === true;
   return answer.tasks.every((task) => (hasWaited ? hasSucceeded(task) : task.startedAt !== null))
     ? 0

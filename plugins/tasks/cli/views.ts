@@ -1,9 +1,8 @@
 /** Formats the output of the `task` commands. */
 import { recordTable, when } from '../../../daemon/commands/layout.ts';
-import type { Style } from '../../../daemon/sdk/cli.ts';
-import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { HostTask, TaskList, TaskRunAnswer } from '../answers.ts';
 import { formatNote, formatState, hasSucceeded } from '../format.ts';
+import type { Style, ViewContext } from '../../../daemon/commands/terminal.ts';
 
 function status(task: HostTask, style: Style): string {
   const color = task.state === 'running' ? 'warn' : hasSucceeded(task) ? 'good' : 'bad';

@@ -2,22 +2,17 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../../../daemon/base/errors.ts';
-import { envMembers } from '../../../daemon/sdk/cluster.ts';
-import {
-  askHosts,
-  callOf,
-  findHost,
-  isHome,
-  runOn,
-  withTimeout,
-  type HostTools,
-  type TypedCall,
-} from '../../../daemon/sdk/operations.ts';
 import { memberOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { logsKey } from '../../logs/service.ts';
 import type { HostTask, TaskOutput, TaskReport } from '../answers.ts';
 import { statusSource } from '../runner.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { askHosts, withTimeout } from '../../../daemon/operations/ask-hosts.ts';
+import { callOf, type TypedCall } from '../../../daemon/commands/call.ts';
+import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { isHome } from '../../../daemon/member/self.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
 
 export const responseMsMax = 10_000;
 /** Long enough for a daemon to restart. */

@@ -4,8 +4,6 @@ import { hasMeta } from '../../../crdt/files/model.ts';
 import { count, listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../../../daemon/base/errors.ts';
-import { callOf, type HostTools, type ParamsOf, notFound } from '../../../daemon/sdk/operations.ts';
-import { authorsOf, isApprovalOn } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTask, TaskCommand, TaskRunAnswer } from '../answers.ts';
 import type commands from '../commands.ts';
@@ -20,6 +18,12 @@ import {
   sendOutput,
   streamOutput,
 } from './hosts.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { notFound } from '../../../daemon/base/only-match.ts';
+import { authorsOf } from '../../../daemon/operations/history/authors.ts';
+import { isApprovalOn } from '../../../daemon/operations/planning/approval.ts';
 
 type Given = ParamsOf<(typeof commands)['task run']>;
 

@@ -1,6 +1,5 @@
 /** The operations behind the `task` commands. */
 import { reasonOf, refuse } from '../../../daemon/base/errors.ts';
-import { callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { sessionOf, type Operation } from '../../../daemon/operations/operation.ts';
 import type { HostTask } from '../answers.ts';
 import commands from '../commands.ts';
@@ -14,7 +13,10 @@ import {
   type FoundTask,
 } from './hosts.ts';
 import { assertOverride, runTask } from './run.ts';
-import { reportBypass } from '../../../daemon/sdk/edits.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { reportBypass } from '../../../daemon/operations/planning/approval.ts';
 
 const privilege = (): string => 'run commands as root on hosts';
 

@@ -1,37 +1,18 @@
 /** The Tasks view: recent tasks with their output, and a form to run one. */
 import { useSignal, type Signal } from '@preact/signals';
-import {
-  Button,
-  confirmAction,
-  current,
-  ExpandButton,
-  Field,
-  FormDialog,
-  optional,
-  wordsOf,
-} from '../../../daemon/sdk/ui-actions.ts';
-import {
-  call,
-  namesOf,
-  rolesNow,
-  useAbortable,
-  usePolled,
-  useRequest,
-  type Params,
-} from '../../../daemon/sdk/ui-data.ts';
-import {
-  Age,
-  Badge,
-  Empty,
-  PageHead,
-  Problem,
-  statusLabel,
-  Table,
-  Warnings,
-  withNote,
-} from '../../../daemon/sdk/ui-parts.ts';
 import type { HostTask, TaskOutput } from '../answers.ts';
 import { formatNote, formatState, hasSucceeded } from '../format.ts';
+import { Button, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { confirmAction, current } from '../../../daemon/ui/actions/action.ts';
+import { Field, FormDialog, optionalText, splitItems } from '../../../daemon/ui/parts/forms.tsx';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { namesOf, currentRoles } from '../../../daemon/ui/data/store.ts';
+import { useAbortable, usePolled, useRequest } from '../../../daemon/ui/data/requests.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Age } from '../../../daemon/ui/parts/age.tsx';
+import { Badge, Problem, Warnings } from '../../../daemon/ui/parts/status.tsx';
+import { Empty, PageHead, Table, withNote } from '../../../daemon/ui/parts/page.tsx';
+import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 
 export default function Tasks() {
   const list = usePolled('task/ls', { max: 200 }, 5_000, current.value?.title);
@@ -103,7 +84,10 @@ function Output({ id, host }: Pick<HostTask, 'id' | 'host'>) {
   const { problem, isBusy, attempt } = useRequest();
   const onData = ({ lines }: TaskOutput): void => void (text.value += [...lines, ''].join('\n'));
   const params = { id, hosts: [host], follow: true };
-  useAbortable((signal) => attempt(() => call('task/log', params, { signal, onData }), signal), []);
+  useAbortable(
+    (signal) => attempt(() => callApi('task/log', params, { signal, onData }), signal),
+    [],
+  );
   return (
     <>
       <Problem text={problem.value} />
@@ -114,14 +98,14 @@ function Output({ id, host }: Pick<HostTask, 'id' | 'host'>) {
 
 function RunDialog({ onRun }: { readonly onRun: (params: Params<'task/run'>) => void }) {
   const [script, names, role] = [useSignal(''), useSignal(''), useSignal('')];
-  const hosts = wordsOf(names);
-  const params = { cmd: ['sh', '-c', script.value], hosts, role: optional(role) };
+  const hosts = splitItems(names);
+  const params = { cmd: ['sh', '-c', script.value], hosts, role: optionalText(role) };
   const isComplete = script.value.trim() !== '' && (hosts.length > 0 || params.role !== undefined);
   return (
     <FormDialog title="Run task" isWide disabled={!isComplete} onSubmit={() => onRun(params)}>
       <Field label="Command" text={script} rows={4} isCode hint="Runs in sh for up to 10 minutes" />
       <Field label="Hosts" text={names} choices={namesOf('hosts')} hint="Names, or * for all" />
-      <Field label="Role" text={role} choices={rolesNow()} />
+      <Field label="Role" text={role} choices={currentRoles()} />
     </FormDialog>
   );
 }

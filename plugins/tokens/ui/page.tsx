@@ -1,26 +1,24 @@
 /** The Tokens view: access tokens, and the grants of projects. */
 import { useSignal } from '@preact/signals';
+import type { TokenRow } from '../commands.ts';
+import { formatRights } from '../../../daemon/ui/parts/format.ts';
 import {
   ActionForm,
-  AdminButton,
   Field,
-  type Action,
-  wordsOf,
+  splitItems,
   showOnce,
   RequestForm,
   SelectField,
-  AdminAction,
-} from '../../../daemon/sdk/ui-actions.ts';
-import {
-  call,
-  useAnswer,
-  usePolled,
-  type ProjectProps,
-  hasPermission,
-} from '../../../daemon/sdk/ui-data.ts';
-import { Age, Badge, Card, Problem, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
-import type { TokenRow } from '../commands.ts';
-import { formatRights } from '../../../daemon/ui/parts/format.ts';
+} from '../../../daemon/ui/parts/forms.tsx';
+import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { hasPermission } from '../../../daemon/ui/data/permissions.ts';
+import { Age } from '../../../daemon/ui/parts/age.tsx';
+import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
+import { Card, PageOrCard, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export default function Tokens({ project }: Partial<ProjectProps>) {
   const grants = usePolled('project/grants', {}, 5_000);
@@ -99,9 +97,9 @@ function TokenDialog({ project }: ProjectProps) {
   const [name, projects, days] = [useSignal(''), useSignal(project), useSignal('90')];
   const create = async (): Promise<void> => {
     const expiry = days.value.trim() !== '' && { expiresMs: Number(days.value) * 86_400_000 };
-    const made = await call('token/create', {
+    const made = await callApi('token/create', {
       name: name.value.trim(),
-      projects: wordsOf(projects),
+      projects: splitItems(projects),
       ...expiry,
     });
     showOnce(

@@ -3,14 +3,12 @@ import { existsSync, lstatSync } from 'node:fs';
 import { mkdir, mkdtempDisposable, readdir, rename } from 'node:fs/promises';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
-import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import { plainText } from '../../../daemon/sdk/cli.ts';
-import { extract, withProgress } from '../../../daemon/sdk/cli-files.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { exchange } from './exchange.ts';
-import { startProgram } from '../../../daemon/system/start-program.ts';
 import { buffer } from 'node:stream/consumers';
+import { ClusterError, refuse, reasonOf } from '../../../daemon/sdk/basics.ts';
+import { startProgram } from '../../../daemon/sdk/system.ts';
+import { plainText } from '../../../daemon/sdk/commands.ts';
+import { extractArchive, withProgress, type Run } from '../../../daemon/sdk/cli.ts';
 
 interface InContainer {
   readonly service: string;
@@ -75,7 +73,10 @@ async function download(run: Run, from: InContainer, target: string): Promise<vo
   await using staging = await mkdtempDisposable(
     path.join(isInto ? target : path.dirname(target), '.trellis-cp-'),
   );
-  await extract(withProgress(run, exchange(run, { ...from, transfer: 'download' })), staging.path);
+  await extractArchive(
+    withProgress(run, exchange(run, { ...from, transfer: 'download' })),
+    staging.path,
+  );
   if (name !== '.') return await moveOver(path.join(staging.path, name), destination);
   await mkdir(destination, { recursive: true });
   await moveOver(staging.path, `${destination}/.`);

@@ -1,5 +1,5 @@
 /** Streams bytes to and from a container. */
-import type { Run } from '../../../daemon/sdk/commands.ts';
+import type { Run } from '../../../daemon/sdk/cli.ts';
 
 interface Transfer {
   readonly service: string;

@@ -2,12 +2,11 @@
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import { pipeline } from 'node:stream/promises';
-import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import { plainText } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
-import { reasonOf } from '../../../daemon/base/error-reason.ts';
 import { exchange } from './exchange.ts';
 import { buffer } from 'node:stream/consumers';
+import { ClusterError, refuse, reasonOf } from '../../../daemon/sdk/basics.ts';
+import { plainText } from '../../../daemon/sdk/commands.ts';
+import type { Run } from '../../../daemon/sdk/cli.ts';
 
 export async function run(run: Run): Promise<number> {
   const {

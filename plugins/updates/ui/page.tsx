@@ -1,19 +1,15 @@
 /** The Image updates view. It asks the registries when it is opened and after each action, unless `updates.check` is off. */
 import { signal, useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import {
-  ActionButton,
-  AdminButton,
-  Button,
-  Field,
-  notice,
-  Switch,
-  type Action,
-  RequestForm,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { call, usePolled, type ProjectProps } from '../../../daemon/sdk/ui-data.ts';
-import { Badge, Reason, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { describeNews, describeSchedule, describeUpdate, type OutdatedRow } from '../answers.ts';
+import { ActionButton, AdminButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { Field, Switch, RequestForm } from '../../../daemon/ui/parts/forms.tsx';
+import { actionNotice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { callApi } from '../../../daemon/ui/data/api.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { PageOrCard, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export default function Updates({ project }: Partial<ProjectProps>) {
   const asked = useMemo(() => signal(false), [project]);
@@ -47,7 +43,8 @@ function imageCells(row: OutdatedRow) {
     ],
     word: 'Update',
     done: `Checked the images of ${project}`,
-    onDone: (answer) => (notice.value = { text: describeUpdate(project, answer), hash: null }),
+    onDone: (answer) =>
+      (actionNotice.value = { text: describeUpdate(project, answer), hash: null }),
   };
   return {
     Project: project,
@@ -81,7 +78,10 @@ function AutoDialog({ project, window: now }: OutdatedRow) {
       noSnapshot: !takesSnapshot.value,
       window: window.value.trim() || 'off',
     };
-    notice.value = { text: describeSchedule(await call('image/auto-update', params)), hash: null };
+    actionNotice.value = {
+      text: describeSchedule(await callApi('image/auto-update', params)),
+      hash: null,
+    };
   };
   return (
     <RequestForm title={`Automatic updates of ${project}`} word="Save" onSubmit={save}>

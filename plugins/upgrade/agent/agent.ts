@@ -3,9 +3,6 @@ import { z } from 'zod';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Hash } from '../../../crdt/ids.ts';
-import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import type { HostContext } from '../../../daemon/process/plugin.ts';
-import { runningBuild } from '../../../daemon/sdk/member.ts';
 import { isSwitching, upgradeTopic, type Step, stepShape } from '../builds.ts';
 import { latestUpgrade, type Target, type Upgrade } from '../request.ts';
 import { turnBlocker, upgradeStatus } from '../status.ts';
@@ -17,9 +14,11 @@ import {
   baselineShape,
 } from '../service.ts';
 import { Installation } from './installation.ts';
-import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import type { Timers } from '../../timers.ts';
 import type { PluginContext } from '../../api.ts';
+import { ClusterError, reasonOf } from '../../../daemon/sdk/basics.ts';
+import type { HostContext } from '../../../daemon/sdk/daemon.ts';
+import { defineState, StateFile, runningBuild } from '../../../daemon/sdk/system.ts';
 
 const pollMs = 200;
 

@@ -4,12 +4,15 @@ import { chmod, copyFile, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path';
 import { contentHash } from '../../../bootstrap/release/archive.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
-import { freeBytes } from '../../../daemon/sdk/usage.ts';
-import { readText } from '../../../daemon/system/atomic-file.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
 import { addedEntries, archiveProblem } from '../archive-listing.ts';
 import { formatBuild, type BuildId, buildShape } from '../builds.ts';
-import { defineState, readState } from '../../../daemon/system/state.ts';
+import {
+  readText,
+  runTool,
+  defineState,
+  readState,
+  freeBytes,
+} from '../../../daemon/sdk/system.ts';
 
 const installedPrefix = '/usr/local/lib/trellis';
 const script = 'share/install-upgrade.sh';

@@ -1,14 +1,18 @@
 /** Starts an upgrade or a rollback, and follows it, also while this host's own daemon restarts. */
 import { resolve } from 'node:path';
-import { askForConfirmation, callOperation, progressHooks, show } from '../../../daemon/sdk/cli.ts';
-import type { Run } from '../../../daemon/sdk/commands.ts';
-import { asClusterError, ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import { warningMark } from '../../../daemon/answers/wire.ts';
 import type { UpgradeStatus } from '../answers.ts';
 import { observeMsDefault, stallMsDefault } from '../limits.ts';
 import { statusView } from './views.ts';
 import { Timers } from '../../timers.ts';
-import { systemClock } from '../../../daemon/base/clock.ts';
+import { asClusterError, ClusterError, refuse, warningMark } from '../../../daemon/sdk/basics.ts';
+import {
+  systemClock,
+  askForConfirmation,
+  callOperation,
+  progressHooks,
+  printAnswer,
+  type Run,
+} from '../../../daemon/sdk/cli.ts';
 
 const pollMs = 500;
 
@@ -24,7 +28,7 @@ export async function run(given: Run): Promise<number> {
   const answer = isStarting ? await callOperation<'upgrade/start'>(run, params) : preview;
   const exit = answer.warnings.length > 0 ? 1 : 0;
   if (answer.id === null || detach === true) {
-    show(run, answer);
+    printAnswer(run, answer);
     return exit;
   }
   run.terminal.setInterruptMessage(
@@ -39,7 +43,7 @@ export async function run(given: Run): Promise<number> {
     const reason = todo === null ? summary : `${summary}; ${todo}`;
     throw new ClusterError('COMMAND_FAILED', { command: 'trellis upgrade', reason, hosts });
   }
-  show(run, { ...status, warnings: answer.warnings }, statusView);
+  printAnswer(run, { ...status, warnings: answer.warnings }, statusView);
   return exit;
 }
 

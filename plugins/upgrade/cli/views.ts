@@ -1,7 +1,6 @@
 /** Formats the output of the `upgrade` commands. */
-import { recordTable } from '../../../daemon/commands/layout.ts';
-import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { UpgradeAnswer, UpgradeStatus } from '../answers.ts';
+import { recordTable, type ViewContext } from '../../../daemon/sdk/commands.ts';
 
 export function statusView(status: UpgradeStatus, { style }: ViewContext): string {
   const rows = status.hosts.map((host) => ({

@@ -11,17 +11,15 @@ import {
 } from '../../../bootstrap/release/other-architecture.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
-import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { runningBuild } from '../../../daemon/sdk/member.ts';
-import { readText } from '../../../daemon/system/atomic-file.ts';
 import { archiveProblem } from '../archive-listing.ts';
 import { buildShape } from '../builds.ts';
 import { bundleBytesMax } from '../limits.ts';
 import type { Target } from '../request.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import { textOrEmpty, parseAs } from '../../../crdt/shapes.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
+import { ClusterError, reasonOf } from '../../../daemon/sdk/basics.ts';
+import type { OperationContext } from '../../../daemon/sdk/operations.ts';
+import { readText, runTool, runningBuild } from '../../../daemon/sdk/system.ts';
 
 const tarLimits = { timeoutMs: 120_000, charsMax: 64 << 10 };
 

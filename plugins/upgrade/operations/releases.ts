@@ -4,12 +4,11 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { archiveAt } from '../../../bootstrap/release/archive.ts';
-import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { readText } from '../../../daemon/system/atomic-file.ts';
 import { requireProgram } from '../../shared/installation.ts';
 import { bundleBytesMax } from '../limits.ts';
-import { runTool } from '../../../daemon/system/tools.ts';
+import { ClusterError, refuse } from '../../../daemon/sdk/basics.ts';
+import type { OperationContext } from '../../../daemon/sdk/operations.ts';
+import { readText, runTool } from '../../../daemon/sdk/system.ts';
 
 interface Download {
   /** The directory of the running build. */

@@ -5,20 +5,6 @@ import { join } from 'node:path';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { ClusterError, refuse, invalid } from '../../../daemon/base/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { approverOf, editDocument, tryDocument } from '../../../daemon/sdk/edits.ts';
-import {
-  findHost,
-  handle,
-  selfHost,
-  until,
-  type HostTools,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
-import { memberOf, sessionOf } from '../../../daemon/operations/operation.ts';
-import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { runningBuild } from '../../../daemon/sdk/member.ts';
 import { isOpen, type UpgradeAnswer } from '../answers.ts';
 import { formatBuild, isSwitching, supportedLevel, type BuildId } from '../builds.ts';
 import commands from '../commands.ts';
@@ -34,8 +20,28 @@ import {
   describeSwitch,
   type Choice,
 } from './select.ts';
-import { reportedVoters } from '../../../daemon/sdk/leases.ts';
-import { hostFactOf } from '../../../daemon/sdk/services.ts';
+import { ClusterError, refuse, invalid } from '../../../daemon/sdk/basics.ts';
+import {
+  memberOf,
+  sessionOf,
+  approverOf,
+  editDocument,
+  tryDocument,
+  handle,
+  pollUntil,
+  type Operation,
+  type OperationContext,
+  type ParamsOf,
+  type HostTools,
+} from '../../../daemon/sdk/operations.ts';
+import {
+  findHost,
+  selfHost,
+  reportedVoters,
+  hostFactOf,
+  type NodeApi,
+} from '../../../daemon/sdk/cluster.ts';
+import { runningBuild } from '../../../daemon/sdk/system.ts';
 
 export function upgradeOperations(tools: HostTools): readonly Operation[] {
   let running = 0;
@@ -106,7 +112,7 @@ async function waitUntilStarted(context: OperationContext): Promise<void> {
   const isStarting = ({ host, fact }: Member): boolean =>
     host.id === node.self.host && fact === null && hostFactOf(node, host)?.isReady === false;
   if (selected(node).some(isStarting))
-    await until(context, {
+    await pollUntil(context, {
       timeoutMs: 60_000,
       check: () => (selected(node).some(isStarting) ? null : true),
       timedOut: () => new ClusterError('DAEMON_STARTING'),

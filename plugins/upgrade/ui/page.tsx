@@ -1,17 +1,23 @@
 /** The Upgrade view: the build of each host, and the progress of the latest upgrade. */
 import { useSignal } from '@preact/signals';
+import { isOpen, type UpgradeStatus } from '../answers.ts';
 import {
   ActionButton,
-  ActionForm,
   AdminAction,
   AdminButton,
+  ActionForm,
   Field,
-  optional,
-  wordsOf,
-} from '../../../daemon/sdk/ui-actions.ts';
-import { usePolled, type Operation, type Params } from '../../../daemon/sdk/ui-data.ts';
-import { Badge, PageHead, Reason, Table, withNote } from '../../../daemon/sdk/ui-parts.ts';
-import { isOpen, type UpgradeStatus } from '../answers.ts';
+  optionalText,
+  splitItems,
+  usePolled,
+  Badge,
+  Reason,
+  PageHead,
+  Table,
+  withNote,
+  type Operation,
+  type Params,
+} from '../../../daemon/sdk/ui.ts';
 
 const pollIntervalMs = 2_000;
 
@@ -86,10 +92,10 @@ function Progress({ status }: { readonly status: UpgradeStatus }) {
 
 function StartDialog() {
   const [release, bundle, hosts] = [useSignal(''), useSignal(''), useSignal('')];
-  const names = wordsOf(hosts);
+  const names = splitItems(hosts);
   const start = actionOf('Start upgrade', 'upgrade/start', 'Requested the upgrade', {
     ...(names.length === 0 ? { all: true } : { hosts: names }),
-    release: optional(release),
+    release: optionalText(release),
     to: bundle.value.trim() === '' ? [] : [bundle.value.trim()],
   });
   return (

@@ -1,6 +1,6 @@
 import { stripVTControlCharacters } from 'node:util';
 import { expect, test } from 'vitest';
-import { table } from '../../../daemon/commands/layout.ts';
+import { formatTable } from '../../../daemon/commands/layout.ts';
 import { instanceTable, shortPorts } from '../../../daemon/commands/views/parts.ts';
 import type { InstanceRow } from '../../../daemon/answers/service.ts';
 import { makeStyle } from '../../../daemon/commands/terminal.ts';
@@ -35,14 +35,14 @@ test('wraps long cells on a terminal without losing text', () => {
     ['web', 'one two three four five six seven'],
     ['db', 'x'.repeat(40)],
   ];
-  expect(linesOf(table(['NAME', 'FOUND'], rows, on(26)))).toEqual([
+  expect(linesOf(formatTable(['NAME', 'FOUND'], rows, on(26)))).toEqual([
     'NAME  FOUND',
     'web   one two three four',
     '      five six seven',
     `db    ${'x'.repeat(20)}`,
     `      ${'x'.repeat(20)}`,
   ]);
-  expect(table(['NAME', 'FOUND'], rows, makeStyle(false))).toContain('x'.repeat(40));
+  expect(formatTable(['NAME', 'FOUND'], rows, makeStyle(false))).toContain('x'.repeat(40));
 });
 
 test('summarizes many ports by merging ranges and showing only the first few', () => {

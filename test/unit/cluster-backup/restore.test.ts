@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { handle } from '../../../daemon/sdk/operations.ts';
 import commands from '../../../plugins/cluster-backup/commands.ts';
 import { restoreConfiguration } from '../../../plugins/cluster-backup/restore.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
@@ -9,6 +8,7 @@ import { driftOf, fingerprintOf } from '../../../plugins/git/drift.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
+import { handle } from '../../../daemon/operations/handle.ts';
 
 test("a restore leaves out the old cluster's pools, volumes and machines", async () => {
   const node = new FakeNode(['h1']);

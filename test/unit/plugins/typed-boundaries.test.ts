@@ -12,7 +12,7 @@ import {
 import type { HostRow } from '../../../daemon/answers/host.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { command, section, typed } from '../../../daemon/commands/command.ts';
-import { reads } from '../../../daemon/commands/flags.ts';
+import { readOnlyAccess } from '../../../daemon/commands/flags.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 
 const topic = defineFact(
@@ -49,7 +49,7 @@ test('a command without flags has only its own parameters', () => {
   const commands = section('looking', {
     'team ls': command({
       summary: '',
-      ...reads,
+      ...readOnlyAccess,
       positionals: [{ name: 'PREFIX', param: 'prefix' }],
       answer: typed<null>(),
     }),

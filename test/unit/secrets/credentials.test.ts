@@ -12,6 +12,7 @@ import { createEntry } from '../../../plugins/secrets/vault/entry.ts';
 import { MaskedValues } from '../../../plugins/secrets/vault/masked-values.ts';
 import { secretsFor } from '../../../plugins/secrets/vault/needs.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import { operatorExposure } from '../../../plugins/secrets/operations/exposure.ts';
 
 const operations = allOperations({
   clock: { monotonicMs: () => 0 },
@@ -185,11 +186,10 @@ services:
   });
 
   test('an operator could read all of them, and a viewer none', () => {
-    expect(hooks.warnOfOperatorRemoval?.(node, 'ben', true)).toEqual([
+    expect(operatorExposure(node, 'ben')).toEqual([
       'ben could read secrets db and session: run `trellis secret renew db session`',
       expect.stringContaining('`trellis secret put key`'),
     ]);
-    expect(hooks.warnOfOperatorRemoval?.(node, 'ben', false)).toEqual([]);
   });
 
   test('only a host with a volatile secret checks its memory', async () => {

@@ -1,13 +1,13 @@
 import { afterEach, expect, test } from 'vitest';
 import {
   notifyFailure,
-  notice,
+  actionNotice,
   isUndoable,
   scheduleDismissal,
   type Later,
 } from '../../../daemon/ui/actions/action.ts';
 
-afterEach(() => void (notice.value = null));
+afterEach(() => void (actionNotice.value = null));
 
 const good = { text: 'mail is being restarted', hash: null };
 
@@ -37,25 +37,25 @@ function time(): { readonly wait: Later; readonly pass: (ms: number) => void } {
 
 test('dismisses a success notification automatically, but not while the pointer is over it', () => {
   const { wait, pass } = time();
-  notice.value = good;
+  actionNotice.value = good;
   let isHeld = true;
   scheduleDismissal(good, () => isHeld, wait);
   pass(60_000);
-  expect(notice.value).toBe(good);
+  expect(actionNotice.value).toBe(good);
   isHeld = false;
   pass(5_000);
-  expect(notice.value).toBeNull();
+  expect(actionNotice.value).toBeNull();
 });
 
 test('keeps an error notification open, even when the timer of an earlier notification fires', () => {
   const { wait, pass } = time();
-  notice.value = good;
+  actionNotice.value = good;
   scheduleDismissal(good, () => false, wait);
   notifyFailure('Restart mail', 'no room on h1');
-  const failed = notice.value;
+  const failed = actionNotice.value;
   if (failed !== null) scheduleDismissal(failed, () => false, wait);
   pass(600_000);
-  expect(notice.value).toMatchObject({ isProblem: true });
+  expect(actionNotice.value).toMatchObject({ isProblem: true });
 });
 
 test('offers undo only for changes that the host can undo', () => {

@@ -7,7 +7,7 @@ const real = { fetch };
 for (const name of ['sessionStorage', 'localStorage'])
   Object.defineProperty(globalThis, name, { value: new FakeStorage(), configurable: true });
 Object.defineProperty(globalThis, 'location', { value: { pathname: '/ui/' }, configurable: true });
-const { ApiError, call } = await import('../../../daemon/ui/data/api.ts');
+const { ApiError, callApi } = await import('../../../daemon/ui/data/api.ts');
 const { begin, hasEnded } = await import('../../../daemon/ui/data/session.ts');
 
 let answer: () => Promise<Response>;
@@ -29,7 +29,7 @@ const refusal = (code: string): Response =>
 test('ends the session when its own request is rejected, but not on a late response to an older session', async () => {
   const late = Promise.withResolvers<Response>();
   answer = () => late.promise;
-  const asked = call('host/ls', {});
+  const asked = callApi('host/ls', {});
   begin(login('second'));
   late.resolve(refusal('LOGIN_REQUIRED'));
   await expect(asked).rejects.toBeInstanceOf(ApiError);
@@ -38,13 +38,13 @@ test('ends the session when its own request is rejected, but not on a late respo
     expect.stringContaining('second'),
   ]);
   answer = async () => refusal('LOGIN_REQUIRED');
-  await expect(call('host/ls', {})).rejects.toBeInstanceOf(ApiError);
+  await expect(callApi('host/ls', {})).rejects.toBeInstanceOf(ApiError);
   expect([hasEnded.value, sessionStorage.getItem('trellis.session')]).toEqual([true, null]);
 });
 
 test('keeps the session when a login link is rejected', async () => {
   answer = async () => refusal('LOGIN_LINK_REFUSED');
-  await expect(call('operator/redeem', { code: 'x' })).rejects.toBeInstanceOf(ApiError);
+  await expect(callApi('operator/redeem', { code: 'x' })).rejects.toBeInstanceOf(ApiError);
   expect(hasEnded.value).toBe(false);
 });
 
@@ -58,12 +58,12 @@ test('closes a stream when its handler throws', async () => {
   const onData = (): void => {
     throw new RangeError('a fault of the page');
   };
-  await expect(call('cluster/live', {}, { onData })).rejects.toBeInstanceOf(RangeError);
+  await expect(callApi('cluster/live', {}, { onData })).rejects.toBeInstanceOf(RangeError);
   expect(isOpen).toBe(false);
 });
 
 test('reports a truncated response as NO_ANSWER', async () => {
   answer = async () =>
     new Response('[{"name":', { headers: { 'content-type': 'application/json' } });
-  await expect(call('host/ls', {})).rejects.toMatchObject({ code: 'NO_ANSWER', status: 200 });
+  await expect(callApi('host/ls', {})).rejects.toMatchObject({ code: 'NO_ANSWER', status: 200 });
 });

@@ -19,7 +19,7 @@ const copies = registerHooks({
     return found.url.includes('/daemon/ui/') ? { ...found, url: `${found.url}?staging` } : found;
   },
 });
-const { call } = await import('../../../daemon/ui/data/api.ts');
+const { callApi } = await import('../../../daemon/ui/data/api.ts');
 const { sourceOf } = await import('../../../daemon/ui/log/source.ts');
 copies.deregister();
 
@@ -43,8 +43,8 @@ afterAll(() => {
 });
 
 test('sends the selected environment, except for logins', async () => {
-  await call('host/ls', {});
-  await call('operator/whoami', {});
+  await callApi('host/ls', {});
+  await callApi('operator/whoami', {});
   expect(Object.fromEntries(sent)).toEqual({
     'host/ls': { env: 'staging' },
     'operator/whoami': {},
@@ -54,7 +54,7 @@ test('sends the selected environment, except for logins', async () => {
 test('a bidirectional call has the environment in its parameters, and not in its input', async () => {
   const opened = Promise.withResolvers<SendInput>();
   const params = { service: 'mail', cmd: ['sh'] };
-  await call('service/exec', params, { onOpen: opened.resolve });
+  await callApi('service/exec', params, { onOpen: opened.resolve });
   const [send, input] = [await opened.promise, { seq: 0, lines: [{ type: 'end' }] }] as const;
   await send(input);
   expect(sent.get('calls')).toEqual({
@@ -82,21 +82,21 @@ test('a wrong call does not compile', () => {
   expectTypeOf(async () => {
     const misspelled = { service: 'mail', tial: 5 };
     // @ts-expect-error The operation does not exist.
-    await call('host/list', {});
+    await callApi('host/list', {});
     // @ts-expect-error The operation is defined `withoutEnv`.
-    await call('instance/logs', { instance: 'mail-1' });
+    await callApi('instance/logs', { instance: 'mail-1' });
     // @ts-expect-error The operation takes no parameters at all.
-    await call('link/identify', {});
+    await callApi('link/identify', {});
     // @ts-expect-error A required parameter is missing.
-    await call('service/show', {});
+    await callApi('service/show', {});
     // @ts-expect-error The parameter has another type.
-    await call('service/show', { service: 1 });
+    await callApi('service/show', { service: 1 });
     // @ts-expect-error The parameter does not exist.
-    await call('service/logs', misspelled);
+    await callApi('service/logs', misspelled);
     // @ts-expect-error The answer has no such field.
-    void (await call('plan/show', {})).stepz;
+    void (await callApi('plan/show', {})).stepz;
     // @ts-expect-error The messages have no such field.
-    await call('cluster/live', {}, { onData: (message) => void message.marc });
+    await callApi('cluster/live', {}, { onData: (message) => void message.marc });
   }).toBeFunction();
 });
 

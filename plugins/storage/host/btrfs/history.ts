@@ -3,7 +3,6 @@ import type { HostId } from '../../../../crdt/ids.ts';
 import type { StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
 import type { StorageParts } from '../replicator.ts';
 import { diskSpaceAt } from '../../../../daemon/system/disk-usage.ts';
-import { reasonOf } from '../../../../daemon/base/error-reason.ts';
 import {
   isPermanent,
   recentCount,
@@ -13,6 +12,7 @@ import {
   type Snapshot,
 } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
+import { reasonOf } from '../../../../daemon/base/errors.ts';
 
 /**
  * The delay between deleting snapshots to free disk space, because the kernel needs a few seconds to release the space

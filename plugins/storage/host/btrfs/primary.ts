@@ -1,7 +1,6 @@
 /** Snapshot replication on the primary: takes a snapshot when the data has changed, and sends snapshots to standbys. */
 import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
-import { reasonOf } from '../../../../daemon/base/error-reason.ts';
 import { notActive } from '../copy-error.ts';
 import { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, StorageParts } from '../replicator.ts';
@@ -13,6 +12,7 @@ import { createSnapshot, type Snapshot, type SnapshotKind } from './snapshots.ts
 import type { Subvolumes } from './subvolumes.ts';
 import { sendSnapshot } from './transfer.ts';
 import { bytesIn } from '../../../../daemon/system/disk-usage.ts';
+import { reasonOf } from '../../../../daemon/base/errors.ts';
 
 /** How long a standby's request waits for a new snapshot, or for another standby to finish with the current one. */
 const holdMs = 2_500;

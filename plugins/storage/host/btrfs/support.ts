@@ -2,9 +2,9 @@
 import { dirname } from 'node:path';
 import type { PluginContext } from '../../../api.ts';
 import { btrfsProblem } from '../../../shared/btrfs-problem.ts';
-import { reasonOf } from '../../../../daemon/base/error-reason.ts';
 import { Disks } from '../../../shared/disks.ts';
 import { Pool } from './pool.ts';
+import { reasonOf } from '../../../../daemon/base/errors.ts';
 
 /** A btrfs image file is not safe in memory, on the network, or on ZFS, where `fallocate` reserves nothing. */
 export const unsuitableTypes = /^(tmpfs|ramfs|nfs|cifs|smb|fuse|9p|virtiofs|vfat|ceph|zfs)/;

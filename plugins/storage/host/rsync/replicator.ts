@@ -3,7 +3,6 @@
  * that predates snapshots.
  */
 import { join } from 'node:path';
-import { reasonOf } from '../../../../daemon/base/error-reason.ts';
 import { formatBytes } from '../../../../daemon/base/sizes.ts';
 import { copyFailed, notActive } from '../copy-error.ts';
 import { NoRoomError } from '../disk-space.ts';
@@ -17,6 +16,7 @@ import { scanAtRest, scanFlushed, scanTree, type Scan } from './scan.ts';
 import { StagingCopy } from './staging.ts';
 import { RsyncStandby } from './standby.ts';
 import { noTimeoutMs, syncFileSystem } from '../btrfs/commands.ts';
+import { reasonOf } from '../../../../daemon/base/errors.ts';
 
 /**
  * The longest delay between scans. Large trees are scanned less often, but not so rarely that their replicas count as

@@ -4,7 +4,6 @@
  */
 import { type Verification, verificationShape } from '../../../../crdt/facts/storage-fact.ts';
 import { oneAtATime } from '../../../../daemon/base/one-at-a-time.ts';
-import { reasonOf } from '../../../../daemon/base/error-reason.ts';
 import { SnapshotReplicator } from '../btrfs/replicator.ts';
 import type { StorageStream } from '../ports.ts';
 import type { Replicator, StorageParts } from '../replicator.ts';
@@ -21,6 +20,7 @@ import { deleteSubvolumes } from '../btrfs/commands.ts';
 import { copyFailed, notActive } from '../copy-error.ts';
 import { writeManifest, type ScriptResult } from './manifest.ts';
 import type { VerifiedReplica } from '../../operations/storage-answers.ts';
+import { reasonOf } from '../../../../daemon/base/errors.ts';
 
 const hourMs = 3_600_000;
 const firstDelayMs = 24 * hourMs;
