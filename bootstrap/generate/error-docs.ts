@@ -15,22 +15,23 @@ const exits: Readonly<Record<ErrorKind['exit'], string>> = {
 
 export function renderErrorDocs(): string {
   const kinds: readonly (readonly [string, ErrorKind])[] = Object.entries(errorTable);
-  const rows = kinds.map(
-    ([code, { exit, http, text }]) =>
-      `| \`${code}\` | ${exit} ${exits[exit]} | ${http} | ${text.replaceAll('|', '\\|')} |`,
-  );
+  const sections = Object.entries(exits).flatMap(([exit, meaning]) => [
+    `## Exit code ${exit}: ${meaning}`,
+    '',
+    ...kinds
+      .filter(([, kind]) => String(kind.exit) === exit)
+      .map(([code, { http, text }]) => `- \`${code}\` (${http}): ${text}`),
+    '',
+  ]);
   const retired = retiredCodes.map((code) => `\`${code}\``).join(', ') || 'None so far.';
   return [
     '# Errors',
     '',
     'Every error has a stable code that scripts can branch on, and a message that says what happened and what to do. The CLI',
     'prints `error CODE: message` to stderr, or `{"error":{"code","message","details"}}` with `--json`. Placeholders in braces are filled',
-    'in from `details`. This page is generated from `daemon/base/errors.ts` by `npm run generate`.',
+    'in from `details`. The HTTP status follows each code. This page is generated from `daemon/base/errors.ts` by `npm run generate`.',
     '',
-    '| Code | Exit code | HTTP status | Message |',
-    '|---|---|---|---|',
-    ...rows,
-    '',
+    ...sections,
     '## Retired codes',
     '',
     `Codes that an earlier version used are never reused. ${retired}`,

@@ -29,11 +29,10 @@ services:
 - Each section maps names to objects. A name has 1 to 63 lowercase letters, digits and dashes.
 - An omitted field gets its default value, including when you remove it from the file and apply again.
 - An unknown field is rejected, and the error gives its line number. Fields that start with \`x-\` are ignored, so you can use them for anchors (\`&name\`) and notes.
-- A field that requires a *feature level* is rejected until the environment is at that level (\`trellis env set level N\`), because hosts with an older release do not support it.
 - ⟳ marks fields that recreate running containers when they change.
 
-\`trellis help file\` prints the same reference, and \`trellis help file services.ports\` explains one field. This page is generated from the tables in \`crdt/kinds/\` by
-\`npm run generate\`.
+\`trellis help file\` prints the same reference, and \`trellis help file services.ports\` explains one field, with its [feature level](releases.md#feature-levels).
+This page is generated from \`crdt/kinds/\`.
 
 ## Editor support
 
@@ -64,24 +63,25 @@ function sectionOf(
   const isDocumented = (field: FieldReference): boolean =>
     before.some((one) => one.name === field.name && one.fields.length === field.fields.length);
   const nested = fields.filter((field) => field.fields.length > 0 && !isDocumented(field));
-  return [`## \`${name}\``, '', about, '', tableOf(fields), ...nested.flatMap(partsOf)].join('\n');
+  return [`## \`${name}\``, '', about, '', listOf(fields), ...nested.flatMap(partsOf)].join('\n');
 }
 
 function partsOf(field: FieldReference): readonly string[] {
-  const words = field.isList ? 'Each item has these fields:' : 'It has these fields:';
-  return [`### \`${field.path}\``, '', words, '', tableOf(field.fields)];
+  return [`### \`${field.path}\``, '', listOf(field.fields)];
 }
 
-function tableOf(fields: readonly FieldReference[]): string {
-  const rows = fields.map((field) => {
-    const { name, about, type, isRequired, default: value, level, change, example } = field;
-    let text = about;
-    if (isRequired) text += ' Required.';
-    if (value !== null) text += ` Default: \`${value}\`.`;
-    if (level > 1) text += ` Requires feature level ${level}.`;
-    const title = `\`${name}\`${change === 'restart' ? ' ⟳' : ''}`;
-    const cells = [title, text, type, example === null ? '' : `\`${example}\``];
-    return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+function listOf(fields: readonly FieldReference[]): string {
+  const items = fields.map((field) => {
+    const { name, about, type, isRequired, default: value, change, example } = field;
+    const facts = [
+      // The article and "true or false" read well in an error message, but not in a list.
+      type === 'true or false' ? 'boolean' : type.replace(/^an? /, ''),
+      ...(isRequired ? ['required'] : []),
+      ...(value === null ? [] : [`default \`${value}\``]),
+    ];
+    const isObvious = example === null || type === 'true or false';
+    const sample = isObvious ? '' : ` \`${example}\``;
+    return `- **\`${name}\`**${change === 'restart' ? ' ⟳' : ''} (${facts.join('; ')}): ${about}${sample}`;
   });
-  return ['| Field | Description | Type | Example |', '|---|---|---|---|', ...rows, ''].join('\n');
+  return [...items, ''].join('\n');
 }

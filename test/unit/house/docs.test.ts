@@ -120,12 +120,16 @@ test('messages suggest only commands and flags that exist', () => {
   expect(wrong).toEqual([]);
 });
 
-test('the index of the manual links to every page', () => {
-  const index = read('daemon/docs/README.md');
-  const pages = filesOf('daemon/docs/**/*.md')
-    .map((file) => path.posix.relative('daemon/docs', file))
-    .filter((page) => page !== 'README.md');
-  expect(pages.filter((page) => !index.includes(`](${page})`))).toEqual([]);
+const manual = filesOf('daemon/docs/{concepts,guides,reference}/*.md');
+
+test.each([
+  ['daemon/docs/README.md', manual],
+  ['daemon/docs/internals/README.md', filesOf('daemon/docs/{internals,adr}/*.md')],
+])('%s links to every page', (index, pages) => {
+  const links = pages
+    .filter((page) => page !== index)
+    .map((page) => path.posix.relative(path.posix.dirname(index), page));
+  expect(links.filter((link) => !read(index).includes(`](${link})`))).toEqual([]);
 });
 
 test('errors.md matches the error table (regenerate it with npm run generate)', () => {
