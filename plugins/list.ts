@@ -77,5 +77,5 @@ export const builtInPlugins: readonly string[] = [
   'git',
   'updates',
   'adopt',
-  'variables',
+  'upgrade',
 ];

@@ -12,8 +12,6 @@ export { refuse } from '../base/errors.ts';
 export { notFound } from '../base/only-match.ts';
 /** Returns the message of any thrown value. */
 export { reasonOf } from '../base/errors.ts';
-/** Returns a fallback if a read throws. */
-export { unlessFailing } from '../base/system-calls.ts';
 /** Omits the fields that are undefined. */
 export { definedFields } from '../base/defined.ts';
 /** Formats a size, such as '42 MB'. */
@@ -24,11 +22,11 @@ export { isoTime } from '../base/format-time.ts';
 export { zoneOffset } from '../base/time-zones.ts';
 /** The factor by which a large cluster slows periodic work that involves every peer. */
 export { idleScale } from '../base/idle-scale.ts';
-/** The prefix that makes a progress message a warning. */
-export { warningMark } from '../answers/wire.ts';
 /** A problem as `trellis findings` lists it. */
 export type { Finding } from '../answers/finding.ts';
 /** Joins the subject and the text of a finding. */
 export { sentenceOf } from '../answers/finding.ts';
 /** The answer of every command that changes the configuration. */
 export type { EditAnswer } from '../answers/edit.ts';
+/** The answer of `apply`. */
+export type { ApplyAnswer } from '../answers/desired.ts';

@@ -4,8 +4,6 @@
 export type { Run } from '../commands/spec.ts';
 /** Calls the command's operation, and prints its progress. */
 export { callOperation } from '../cli/show.ts';
-/** Prints the progress of a call that the handler makes itself. */
-export { progressHooks } from '../cli/show.ts';
 /** Prints an answer, as text or with `--json`. */
 export { printAnswer } from '../cli/show.ts';
 /** Lists consequences, and throws unless the user agrees. */
@@ -16,5 +14,7 @@ export { readNamed } from '../compose/named-files.ts';
 export { withProgress } from '../cli/archive-stream.ts';
 /** Unpacks a tar stream into a directory. */
 export { extractArchive } from '../cli/archive-stream.ts';
-/** The real clock. Code in the daemon uses its context's timers instead. */
-export { systemClock } from '../base/clock.ts';
+/** Reads a text file as people save it, or standard input. */
+export { readFileText } from '../cli/desired-input.ts';
+/** Creates the error for a wrong command line. */
+export { usageError } from '../commands/lookup.ts';

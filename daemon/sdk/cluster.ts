@@ -12,13 +12,13 @@ export { findHost } from '../operations/find-host.ts';
 export { hostNames } from '../member/host-names.ts';
 /** Returns what a host reports about itself. */
 export { hostFactOf } from '../health/state/host-rows.ts';
-/** Lists the hosts that form the quorum. */
-export { reportedVoters } from '../exclusive/reported-leases.ts';
-/** Returns why a host gets no new work, if so. */
-export { withheldOn } from '../plan/withheld.ts';
 /** Lists the alerts that the hosts have raised. */
 export { alertsOfAll } from '../health/alerts/alert.ts';
-/** Whether plans need a second operator's approval. */
-export { isApprovalOn } from '../operations/planning/approval.ts';
 /** Returns the next time of a cron schedule. */
 export { nextRunMs } from '../exclusive/jobs/due-run.ts';
+/** Whether a name is that of a Compose project. */
+export { isComposeProject } from '../operations/projects/project-settings.ts';
+/** Whether the environment's feature level lets projects store settings. */
+export { storesSettings } from '../operations/projects/project-settings.ts';
+/** Lists the services of a project. */
+export { servicesOfProject } from '../operations/services/named-service.ts';

@@ -58,3 +58,9 @@ export { formatState } from '../commands/layout.ts';
 export { formatElapsed } from '../commands/layout.ts';
 /** Replaces the control characters in a user's text. */
 export { plainText } from '../commands/plain-text.ts';
+/** Defines a flag that names a local file. */
+export { localFileFlag } from '../commands/flags.ts';
+/** The parameter with which a client confirms the plan that it has shown. */
+export { expectedPlanParam } from '../commands/flags.ts';
+/** `--wait` and `--timeout`. */
+export { waitFlags } from '../commands/flags.ts';

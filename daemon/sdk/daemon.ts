@@ -12,3 +12,5 @@ export { situationOf } from '../health/situation.ts';
 export { findingsIn } from '../health/findings/findings.ts';
 /** The order of findings. */
 export { findingRanks } from '../health/findings/draft.ts';
+/** Applies a desired-state file, as `trellis apply` does. */
+export { applyDesiredState } from '../operations/desired/run-apply.ts';

@@ -16,3 +16,5 @@ export type { EnvSetting } from '../operations/operation-hooks.ts';
 export { settingItems } from '../operations/environments/edit-settings.ts';
 /** Stores settings, and adds warnings to the answer. */
 export { editSettings } from '../operations/environments/edit-settings.ts';
+/** Returns why a host gets no new work, if so. */
+export { withheldOn } from '../plan/withheld.ts';

@@ -16,8 +16,6 @@ export { nodeOf } from '../operations/operation.ts';
 export { memberOf } from '../operations/operation.ts';
 /** Returns the caller's login, or throws. */
 export { sessionOf } from '../operations/operation.ts';
-/** Returns the name of a caller who may approve. */
-export { approverOf } from '../operations/planning/approval.ts';
 /** The parameters that `editFlags` add. */
 export type { EditOptions } from '../operations/planning/planning.ts';
 /** Writes an edit and commits its plan, with `--dry-run`, `--wait` and undo. */

@@ -28,10 +28,6 @@ export { writeIfChanged } from '../system/atomic-file.ts';
 export { defineState } from '../system/state.ts';
 /** Keeps a plugin's state across restarts. */
 export { StateFile } from '../system/state.ts';
-/** Reads a state file once. */
-export { readState } from '../system/state.ts';
-/** Returns the free space of a directory's file system. */
-export { freeBytes } from '../health/load/free-bytes.ts';
 /** Measures this host's CPU and memory use. */
 export { readHostUsage } from '../health/load/host-usage.ts';
 /** The result of `readHostUsage`. */
@@ -42,5 +38,3 @@ export { localAddresses } from '../net/local-addresses.ts';
 export { setFloatingAddresses } from '../net/local-addresses.ts';
 /** Whether the daemon runs in a container. */
 export { isInContainer } from '../system/container.ts';
-/** Returns the version of this process, and how it was installed. */
-export { runningBuild } from '../base/running-build.ts';

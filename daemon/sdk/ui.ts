@@ -2,8 +2,6 @@
 
 /** Calls an operation. */
 export { callApi } from '../ui/data/api.ts';
-/** The name of an operation that the web UI may call. */
-export type { Operation } from '../ui/data/api.ts';
 /** The parameters of an operation, by its name. */
 export type { Params } from '../ui/client/api.ts';
 /** Calls an operation when the component appears. */

@@ -22,7 +22,7 @@ import { detached } from './import-dir.ts';
 import { directoriesOnHost, pinningPaths } from './mounts.ts';
 import { assertDataIsHere, showsFailure } from './rollback-rules.ts';
 import { restoreAbandoned, abandonData, storedPaths } from './earlier-data.ts';
-import { apply, applyParsed } from '../../daemon/operations/desired/run-apply.ts';
+import { applyDesiredState, applyParsed } from '../../daemon/operations/desired/run-apply.ts';
 import { describeDifference } from '../../daemon/commands/views/project-report.ts';
 import { parse } from '../../daemon/operations/desired/compare-file.ts';
 import { callOf } from '../../daemon/commands/call.ts';
@@ -35,7 +35,7 @@ import { worldOf } from '../../daemon/health/state/lease-view.ts';
 import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
 import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
 
-type ApplyParams = Parameters<typeof apply>[1];
+type ApplyParams = Parameters<typeof applyDesiredState>[1];
 
 const defaults = {
   fileName: 'file',
@@ -120,7 +120,7 @@ async function planOf(
   { request, files, sources, proxies, losses }: Survey,
   bytes: number,
 ): Promise<readonly string[]> {
-  const preview = await apply(context, { ...paramsOf(files), dryRun: true }).catch(
+  const preview = await applyDesiredState(context, { ...paramsOf(files), dryRun: true }).catch(
     (error: unknown) => {
       throw files.inFile?.(error) ?? error;
     },
@@ -327,7 +327,10 @@ async function moveBack(
   if (hasRun) await journal.save(project, { ...entry, phase: 'switching' });
   else await journal.settle(project);
   const removal = { ...defaults, source: project, text: 'apiVersion: trellis/v1\n' };
-  await apply(detached(context), { ...removal, ...(hasRun && { wait: true, watchMs: 0 }) });
+  await applyDesiredState(detached(context), {
+    ...removal,
+    ...(hasRun && { wait: true, watchMs: 0 }),
+  });
   await journal.settle(project);
   const abandoned = await abandonData(project, context.clock.wallMs());
   await journal.save(project, null);

@@ -1,8 +1,8 @@
 /** Reports each failing check as one finding, and adds to `host show`. */
 import { listed } from '../../crdt/listed.ts';
 import { describeSystem, failingChecks, type CheckStatus, type HostResult } from './status.ts';
-import { objectRefs, defineHooks, type Symptom } from '../../daemon/sdk/hooks.ts';
-import { alertsOfAll, withheldOn, type NodeApi } from '../../daemon/sdk/cluster.ts';
+import { objectRefs, defineHooks, withheldOn, type Symptom } from '../../daemon/sdk/hooks.ts';
+import { alertsOfAll, type NodeApi } from '../../daemon/sdk/cluster.ts';
 
 const code = 'check-failed';
 /** Further failing checks are notices, so that they leave room for other alerts. */

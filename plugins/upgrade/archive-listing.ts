@@ -1,5 +1,5 @@
 /** Checks that unpacking a bundle's archive creates nothing that its content hash does not cover. */
-import { runTool } from '../../daemon/sdk/system.ts';
+import { runTool } from '../../daemon/system/tools.ts';
 
 /** The entries that a host adds to an installed build. */
 export const addedEntries: readonly string[] = ['bundle.tar.gz', 'cache'];

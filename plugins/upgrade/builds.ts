@@ -13,7 +13,7 @@ import {
   type Parsed,
 } from '../../crdt/shapes.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const hashPattern = /^[0-9a-f]{64}$/;
 

@@ -10,10 +10,8 @@ import {
   readOnlyAccess,
   stringFlag,
   stringsFlag,
-  command,
-  section,
-  typed,
-} from '../../daemon/sdk/commands.ts';
+} from '../../daemon/commands/flags.ts';
+import { command, section, typed } from '../../daemon/commands/command.ts';
 
 const hostsArg = {
   name: 'HOST',

@@ -4,7 +4,7 @@ import { UpgradeAgent } from './agent/agent.ts';
 import { upgradeOperations } from './operations/upgrade.ts';
 import { bundlesInUse } from './status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { definePlugin } from '../../daemon/sdk/daemon.ts';
+import { definePlugin } from '../../daemon/process/plugin.ts';
 
 export default definePlugin({
   operations: upgradeOperations,

@@ -2,8 +2,10 @@
 import type { UpgradeStatus } from './answers.ts';
 import { latestUpgrade } from './request.ts';
 import { upgradeStatus } from './status.ts';
-import { objectRefs, defineHooks, type Check } from '../../daemon/sdk/hooks.ts';
-import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { objectRefs } from '../../daemon/base/problem.ts';
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
+import type { Check } from '../../daemon/health/check.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 function inState(node: NodeApi, state: UpgradeStatus['state']): readonly UpgradeStatus[] {
   if (latestUpgrade(node) === null) return [];

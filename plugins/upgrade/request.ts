@@ -14,7 +14,8 @@ import {
   parseAs,
   type Parsed,
 } from '../../crdt/shapes.ts';
-import { isApprovalOn, type NodeApi } from '../../daemon/sdk/cluster.ts';
+import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 /** `blob` is the hash of the bundle's archive. A rollback omits it, and uses the build that the host has kept. */
 const targetShape = buildShape.extend({ blob: optional(z.string().regex(hashPattern)) });

@@ -4,9 +4,9 @@ import { readlinkSync } from 'node:fs';
 import { knownLevel } from '../../crdt/levels.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
-import type { HostContext } from '../../daemon/sdk/daemon.ts';
-import { unlessFailing } from '../../daemon/sdk/basics.ts';
-import { hostNames } from '../../daemon/sdk/cluster.ts';
+import type { HostContext } from '../../daemon/process/plugin.ts';
+import { unlessFailing } from '../../daemon/base/system-calls.ts';
+import { hostNames } from '../../daemon/member/host-names.ts';
 
 /** Later releases read this from disk, so it may only gain optional fields. */
 export const baselineShape = z.object({

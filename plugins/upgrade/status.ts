@@ -4,7 +4,8 @@ import type { HostView } from '../../crdt/model.ts';
 import { isOpen, type UpgradeRow, type UpgradeStatus } from './answers.ts';
 import { formatBuild, isSwitching, upgradeFactOf, versionOf, type UpgradeFact } from './builds.ts';
 import { awaitsApproval, latestUpgrade, type Upgrade } from './request.ts';
-import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export interface Member {
   readonly host: HostView;

@@ -1,4 +1,4 @@
-import { definePage } from '../../daemon/sdk/ui-page.ts';
+import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'upgrade',

@@ -1,10 +1,13 @@
 /** Implements `trellis project set-variables`. */
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
-import { invalid } from '../../daemon/base/errors.ts';
-import { readFileText } from '../../daemon/cli/desired-input.ts';
-import { callOperation, printAnswer } from '../../daemon/cli/show.ts';
-import { usageError } from '../../daemon/commands/lookup.ts';
-import type { Run } from '../../daemon/commands/spec.ts';
+import { invalid } from '../../daemon/sdk/basics.ts';
+import {
+  readFileText,
+  callOperation,
+  printAnswer,
+  usageError,
+  type Run,
+} from '../../daemon/sdk/cli.ts';
 
 export async function run(run: Run): Promise<number> {
   const { assignments, fromFile, unset, service, secret, plain, ...params } = run.params;

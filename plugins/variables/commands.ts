@@ -8,10 +8,12 @@ import {
   booleanFlag,
   expectedPlanParam,
   waitFlags,
-} from '../../daemon/commands/flags.ts';
-import { listView } from '../../daemon/commands/layout.ts';
-import { command, section, typed } from '../../daemon/commands/command.ts';
-import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
+  listView,
+  command,
+  section,
+  typed,
+} from '../../daemon/sdk/commands.ts';
+import type { ApplyAnswer } from '../../daemon/sdk/basics.ts';
 
 export interface VariableRow {
   /** Empty for a stored variable of the whole project. */

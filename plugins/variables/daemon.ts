@@ -2,14 +2,11 @@
 import { z } from 'zod';
 import commands, { type VariableRow } from './commands.ts';
 import { literal, parseTemplate } from '../../crdt/file/templates.ts';
-import { definePlugin } from '../../daemon/process/plugin.ts';
-import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { firstOf, listed } from '../../crdt/listed.ts';
 import { compareText } from '../../crdt/codec.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
-import { invalid, refuse } from '../../daemon/base/errors.ts';
 import { hasPassword, isHarmlessValue, isSecretName } from '../../crdt/compose/secrets/guess.ts';
 import {
   projectSettingPut,
@@ -21,15 +18,15 @@ import { variablesPointer, localVariables } from '../../crdt/file/project-origin
 import { isSameValue } from '../../crdt/same-value.ts';
 import { shortSource } from '../../crdt/file/edit-message.ts';
 import { commandSource, objectInFile } from '../../crdt/kinds/object.ts';
-import { apply } from '../../daemon/operations/desired/run-apply.ts';
+import { definePlugin, applyDesiredState } from '../../daemon/sdk/daemon.ts';
+import { nodeOf, handle, objectIds, type OperationContext } from '../../daemon/sdk/operations.ts';
+import { invalid, refuse } from '../../daemon/sdk/basics.ts';
 import {
   isComposeProject,
   storesSettings,
-} from '../../daemon/operations/projects/project-settings.ts';
-import { handle } from '../../daemon/operations/handle.ts';
-import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { objectIds } from '../../daemon/operations/object-ids.ts';
+  servicesOfProject,
+  type NodeApi,
+} from '../../daemon/sdk/cluster.ts';
 
 const changeSchema = z.strictObject({
   service: z
@@ -110,7 +107,7 @@ export default definePlugin({
         const message = `project ${shortSource(project)}: change ${names}`.slice(0, 400);
         const beforeWrite = (edit: Edit): Edit => ({ ...edit, message });
         // A newer image with the same tag on this host must not be deployed along with a variable.
-        const answer = await apply(context, params, { hasImages: true, beforeWrite });
+        const answer = await applyDesiredState(context, params, { hasImages: true, beforeWrite });
         const direct = edits.map(({ before }) => `${before.name}: variables changed`);
         const notes = [...stored.notes, ...direct, ...nextStep(view, project, stored.puts)];
         return {

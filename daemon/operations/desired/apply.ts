@@ -21,7 +21,7 @@ import { commit } from '../planning/planning.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { changeIsMade } from '../../answers/wire.ts';
 import { sourcesOf, parse, type FileParams } from './compare-file.ts';
-import { apply, planFile, prepare } from './run-apply.ts';
+import { applyDesiredState, planFile, prepare } from './run-apply.ts';
 import { valueParam } from './file-edits.ts';
 import { withSettings } from '../projects/project-settings.ts';
 import { handle, type ParamsOf } from '../handle.ts';
@@ -111,7 +111,7 @@ export const applyOperations: readonly Operation[] = [
         .max(choicesMax)
         .optional(),
     },
-    run: apply,
+    run: applyDesiredState,
   }),
   handle(desiredCommands.diff, { params: fileShape, run: diff }),
   handle(desiredCommands.plan, {

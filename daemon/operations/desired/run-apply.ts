@@ -75,7 +75,7 @@ interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
   readonly notes?: readonly string[] | undefined;
 }
 
-export async function apply(
+export async function applyDesiredState(
   context: OperationContext,
   given: ApplyParams,
   options: Pick<ParsedFile, 'hasImages' | 'beforeWrite'> = {},

@@ -28,7 +28,7 @@ import { serviceCommands } from '../../commands/core/services.ts';
 import { findHost } from '../find-host.ts';
 import { allAwaitedFiles } from '../../health/services/awaited-files.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
-import { apply } from '../desired/run-apply.ts';
+import { applyDesiredState } from '../desired/run-apply.ts';
 import { asPlanned } from '../desired/file-edits.ts';
 import { notFound } from '../../base/only-match.ts';
 
@@ -118,7 +118,7 @@ export const serviceOperations: readonly Operation[] = [
         (entry): entry is [string, string] => entry[1] !== null,
       );
       const wanted = { ...service, image: image ?? service.image, env: Object.fromEntries(env) };
-      return await apply(context, {
+      return await applyDesiredState(context, {
         ...given,
         fileName: `service ${service.name}`,
         was: serviceFileText(service),

@@ -20,7 +20,7 @@ import { waitForSites } from './wait-for-sites.ts';
 import { definedFields } from '../../../daemon/base/defined.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import { waitAtMost } from '../../../daemon/operations/until.ts';
-import { apply } from '../../../daemon/operations/desired/run-apply.ts';
+import { applyDesiredState } from '../../../daemon/operations/desired/run-apply.ts';
 import {
   compare,
   parse,
@@ -73,14 +73,27 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
     const takeover = one.service === null ? [] : portsToTake(one, one.service, inputs.hosts);
     const extraPuts = one.service === null ? [] : unpublishPuts(one.service, takeover);
     const flags = { noPlan: false, noPush: false, pull: false, now: false, extraPuts };
-    const shown = await apply(context, { ...file, ...flags, dryRun: true, wait: false, timeoutMs });
+    const shown = await applyDesiredState(context, {
+      ...file,
+      ...flags,
+      dryRun: true,
+      wait: false,
+      timeoutMs,
+    });
     const names = await namesInDns(node, one, balancers);
     const adding = { one, balancers, made, plan: shown.plan, names, takeover };
     const steps = await addSteps(context, adding);
     const wait = given.noWait || takeover.length > 0 ? { wait: false } : { wait: true, watchMs: 0 };
     const done = dryRun
       ? shown
-      : await apply(context, { ...file, ...flags, dryRun, seenPlan, timeoutMs, ...wait });
+      : await applyDesiredState(context, {
+          ...file,
+          ...flags,
+          dryRun,
+          seenPlan,
+          timeoutMs,
+          ...wait,
+        });
     if (!dryRun && !given.noWait && takeover.length > 0)
       await waitForSites(context, [{ name }], timeoutMs, { isPatient: true });
     return {

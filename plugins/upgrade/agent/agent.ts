@@ -16,9 +16,10 @@ import {
 import { Installation } from './installation.ts';
 import type { Timers } from '../../timers.ts';
 import type { PluginContext } from '../../api.ts';
-import { ClusterError, reasonOf } from '../../../daemon/sdk/basics.ts';
-import type { HostContext } from '../../../daemon/sdk/daemon.ts';
-import { defineState, StateFile, runningBuild } from '../../../daemon/sdk/system.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
+import type { HostContext } from '../../../daemon/process/plugin.ts';
+import { defineState, StateFile } from '../../../daemon/system/state.ts';
+import { runningBuild } from '../../../daemon/base/running-build.ts';
 
 const pollMs = 200;
 

@@ -6,13 +6,10 @@ import { contentHash } from '../../../bootstrap/release/archive.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { addedEntries, archiveProblem } from '../archive-listing.ts';
 import { formatBuild, type BuildId, buildShape } from '../builds.ts';
-import {
-  readText,
-  runTool,
-  defineState,
-  readState,
-  freeBytes,
-} from '../../../daemon/sdk/system.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
+import { defineState, readState } from '../../../daemon/system/state.ts';
+import { freeBytes } from '../../../daemon/health/load/free-bytes.ts';
 
 const installedPrefix = '/usr/local/lib/trellis';
 const script = 'share/install-upgrade.sh';

@@ -4,15 +4,12 @@ import type { UpgradeStatus } from '../answers.ts';
 import { observeMsDefault, stallMsDefault } from '../limits.ts';
 import { statusView } from './views.ts';
 import { Timers } from '../../timers.ts';
-import { asClusterError, ClusterError, refuse, warningMark } from '../../../daemon/sdk/basics.ts';
-import {
-  systemClock,
-  askForConfirmation,
-  callOperation,
-  progressHooks,
-  printAnswer,
-  type Run,
-} from '../../../daemon/sdk/cli.ts';
+import { asClusterError, ClusterError, refuse } from '../../../daemon/base/errors.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
+import { systemClock } from '../../../daemon/base/clock.ts';
+import { askForConfirmation } from '../../../daemon/commands/confirm.ts';
+import { callOperation, progressHooks, printAnswer } from '../../../daemon/cli/show.ts';
+import type { Run } from '../../../daemon/commands/spec.ts';
 
 const pollMs = 500;
 

@@ -1,6 +1,7 @@
 /** Formats the output of the `upgrade` commands. */
 import type { UpgradeAnswer, UpgradeStatus } from '../answers.ts';
-import { recordTable, type ViewContext } from '../../../daemon/sdk/commands.ts';
+import { recordTable } from '../../../daemon/commands/layout.ts';
+import type { ViewContext } from '../../../daemon/commands/terminal.ts';
 
 export function statusView(status: UpgradeStatus, { style }: ViewContext): string {
   const rows = status.hosts.map((host) => ({

@@ -17,9 +17,11 @@ import { bundleBytesMax } from '../limits.ts';
 import type { Target } from '../request.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import { textOrEmpty, parseAs } from '../../../crdt/shapes.ts';
-import { ClusterError, reasonOf } from '../../../daemon/sdk/basics.ts';
-import type { OperationContext } from '../../../daemon/sdk/operations.ts';
-import { readText, runTool, runningBuild } from '../../../daemon/sdk/system.ts';
+import { ClusterError, reasonOf } from '../../../daemon/base/errors.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
+import { runningBuild } from '../../../daemon/base/running-build.ts';
 
 const tarLimits = { timeoutMs: 120_000, charsMax: 64 << 10 };
 

@@ -6,9 +6,10 @@ import { basename, join } from 'node:path';
 import { archiveAt } from '../../../bootstrap/release/archive.ts';
 import { requireProgram } from '../../shared/installation.ts';
 import { bundleBytesMax } from '../limits.ts';
-import { ClusterError, refuse } from '../../../daemon/sdk/basics.ts';
-import type { OperationContext } from '../../../daemon/sdk/operations.ts';
-import { readText, runTool } from '../../../daemon/sdk/system.ts';
+import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
+import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { readText } from '../../../daemon/system/atomic-file.ts';
+import { runTool } from '../../../daemon/system/tools.ts';
 
 interface Download {
   /** The directory of the running build. */

@@ -20,28 +20,24 @@ import {
   describeSwitch,
   type Choice,
 } from './select.ts';
-import { ClusterError, refuse, invalid } from '../../../daemon/sdk/basics.ts';
+import { ClusterError, refuse, invalid } from '../../../daemon/base/errors.ts';
 import {
   memberOf,
   sessionOf,
-  approverOf,
-  editDocument,
-  tryDocument,
-  handle,
-  pollUntil,
   type Operation,
   type OperationContext,
-  type ParamsOf,
-  type HostTools,
-} from '../../../daemon/sdk/operations.ts';
-import {
-  findHost,
-  selfHost,
-  reportedVoters,
-  hostFactOf,
-  type NodeApi,
-} from '../../../daemon/sdk/cluster.ts';
-import { runningBuild } from '../../../daemon/sdk/system.ts';
+} from '../../../daemon/operations/operation.ts';
+import { approverOf } from '../../../daemon/operations/planning/approval.ts';
+import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
+import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { pollUntil } from '../../../daemon/operations/until.ts';
+import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { findHost } from '../../../daemon/operations/find-host.ts';
+import { selfHost } from '../../../daemon/member/self.ts';
+import { reportedVoters } from '../../../daemon/exclusive/reported-leases.ts';
+import { hostFactOf } from '../../../daemon/health/state/host-rows.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { runningBuild } from '../../../daemon/base/running-build.ts';
 
 export function upgradeOperations(tools: HostTools): readonly Operation[] {
   let running = 0;

@@ -1,23 +1,13 @@
 /** The Upgrade view: the build of each host, and the progress of the latest upgrade. */
 import { useSignal } from '@preact/signals';
 import { isOpen, type UpgradeStatus } from '../answers.ts';
-import {
-  ActionButton,
-  AdminAction,
-  AdminButton,
-  ActionForm,
-  Field,
-  optionalText,
-  splitItems,
-  usePolled,
-  Badge,
-  Reason,
-  PageHead,
-  Table,
-  withNote,
-  type Operation,
-  type Params,
-} from '../../../daemon/sdk/ui.ts';
+import { ActionButton, AdminAction, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { ActionForm, Field, optionalText, splitItems } from '../../../daemon/ui/parts/forms.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { PageHead, Table, withNote } from '../../../daemon/ui/parts/page.tsx';
+import type { Operation } from '../../../daemon/ui/data/api.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const pollIntervalMs = 2_000;
 

@@ -144,7 +144,7 @@ test('a check that throws is a finding until it works again, keeps its alerts, a
     { node, isLoggedOut: true },
   );
   expect(
-    (doctor as DoctorAnswer).checks.find(({ name }) => name === 'machine-conflict')?.result,
+    (doctor as DoctorAnswer).checks.findLast(({ name }) => name === 'machine-conflict')?.result,
   ).toBe('fail');
   [find, others] = [() => [], []];
   await retries.advance(1_000);

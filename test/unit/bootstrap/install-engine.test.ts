@@ -10,7 +10,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { installCommand, packageManager, packageOf } from '../../../daemon/system/packages.ts';
 
-const bootstrap = path.resolve(import.meta.dirname, '../../../bootstrap');
+const bootstrap = path.resolve(import.meta.dirname, '../../../bootstrap/install');
 
 let dir: string;
 let engine: Server;

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 
 const readBootstrapFile = (name: string): string =>
-  readFileSync(path.resolve(import.meta.dirname, '../../../bootstrap', name), 'utf8');
+  readFileSync(path.resolve(import.meta.dirname, '../../../bootstrap/install', name), 'utf8');
 
 test('the OpenRC script starts the daemon with the flags given to the installer', () => {
   const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-openrc-'));
@@ -88,7 +88,7 @@ test("without systemd, other users cannot read the daemon's log", () => {
 });
 
 test('the checksum beside a bundle must be that of the bundle', () => {
-  const [unpackBundle] = /^unpack_bundle\(\) \{.*?^\}/ms.exec(readBootstrapFile('install.sh'))!;
+  const [unpackBundle] = /^unpack_bundle\(\) \{.*?^\}/ms.exec(readBootstrapFile('../install.sh'))!;
   const script = (listed: string): string => `${unpackBundle}
     unpack() { echo unpacked; }
     echo a >new; echo b >old; sha256sum ${listed} >new.sha256; bundle=new; unpack_bundle`;

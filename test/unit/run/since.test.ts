@@ -13,7 +13,7 @@ const sources = new Map(
     'daemon/net/listen.ts': "import type { id } from '../../crdt/ids.ts';",
     'daemon/docs/net.md': 'See `daemon/net/dial.ts`.',
     'daemon/main.ts': "import './net/dial.ts';\nimport './net/listen.ts';",
-    'plugins/names/host/rules.ts': "import '../../shared/tools.ts';",
+    'plugins/names/host/rules.ts': "import '../../../daemon/system/tools.ts';",
     'daemon/system/tools.ts': '',
     'test/fixtures/old/a.json': '{}',
     'test/testbed/cluster.ts': "const program = 'daemon/main.ts';",

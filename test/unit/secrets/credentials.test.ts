@@ -6,7 +6,6 @@ import { allOperations, type OperationsDeps } from '../../../daemon/operations/a
 import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { registryLogin } from '../../../plugins/docker/images/registry-credentials.ts';
 import { hasVolatileSecrets } from '../../../plugins/secrets/hooks.ts';
-import hooks from '../../../plugins/secrets/hooks.ts';
 import type { SecretChange, SecretRow } from '../../../plugins/secrets/operations/answers.ts';
 import { createEntry } from '../../../plugins/secrets/vault/entry.ts';
 import { MaskedValues } from '../../../plugins/secrets/vault/masked-values.ts';

@@ -14,7 +14,7 @@ type Header = Parameters<Pack['entry']>[0];
 
 const dir = mkdtempSync(`${tmpdir()}/trellis-listing-`);
 const file = `${dir}/bundle.tar.gz`;
-const bootstrap = `${import.meta.dirname}/../../../bootstrap`;
+const bootstrap = `${import.meta.dirname}/../../../bootstrap/install`;
 const { signal } = new AbortController();
 const name = 'trellis/a';
 
