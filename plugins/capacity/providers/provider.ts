@@ -1,4 +1,4 @@
-/** The interface of a provider. `daemon/docs/reference/providers.md` describes it for programs. */
+/** The interface of a provider. `plugins/capacity/README.md` describes it for programs. */
 import { z } from 'zod';
 
 export const callMsMax = 120_000;
