@@ -8,7 +8,7 @@ export const problemDocsFile = new URL('../../daemon/docs/reference/problems.md'
 const head = `# Problem codes
 
 The ID of an alert or a notice is \`CODE:SUBJECT\`, such as \`no-copy:shop\`. An alert makes [\`trellis status\`](status.md) fail, unless it is *advisory*.
-A *notice* is only a finding. A time says how long the problem must last before its alert is raised.
+A *notice* is only a finding. A time says how long the problem must last before its alert is raised, unless its cause is clear sooner.
 This page is generated from \`daemon/base/problem-codes/\`.
 `;
 

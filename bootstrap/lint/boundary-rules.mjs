@@ -91,7 +91,7 @@ const isTimer = (node) => node.name === 'setTimeout' || node.name === 'setInterv
 
 const rules = {
   'plugin-interface': forbid(
-    'An optional plugin imports only daemon/sdk/ and the listed modules of crdt/: see extending.md.',
+    'An optional plugin imports only daemon/sdk/ and the modules of crdt/ that bootstrap/lint/boundary-rules.mjs lists.',
     imports((source, _node, file) => !isAllowedForPlugin(file, source)),
   ),
   'no-sdk': forbid(

@@ -3,7 +3,7 @@
 export interface ProblemKind {
   /** A `notice` means that nothing is failing. It raises no alert, and `status` still succeeds. */
   readonly severity: 'notice' | 'warn' | 'alarm';
-  /** How long a problem must last before it raises an alert. Shorter ones usually end without an operator. */
+  /** How long a problem must last before it raises an alert. A check can override it for one problem. */
   readonly holdMs?: number;
   /** How long a problem must be absent before its alert is cleared. */
   readonly clearMs?: number;

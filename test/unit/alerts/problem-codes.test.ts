@@ -2,7 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { problemDocsFile, renderProblemDocs } from '../../../bootstrap/generate/problem-docs.ts';
-import { kindOfProblem } from '../../../daemon/base/problem-codes/table.ts';
+import {
+  kindOfProblem,
+  problemGroups,
+  problemTable,
+} from '../../../daemon/base/problem-codes/table.ts';
 
 /** The codes from before the table existed, by their severity, delay in seconds, and whether `status` ignores them. */
 const recorded = {
@@ -48,4 +52,8 @@ test('a code of a newer release has no rules, even if it is the name of a built-
 
 test('problems.md matches the table (regenerate it with npm run generate)', () => {
   expect(readFileSync(problemDocsFile, 'utf8')).toBe(renderProblemDocs());
+});
+
+test('no code is in two groups', () => {
+  expect(Object.values(problemGroups).flatMap(Object.keys)).toEqual(Object.keys(problemTable));
 });
