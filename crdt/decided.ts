@@ -7,7 +7,16 @@ import { compareText, encode } from './codec.ts';
 import type { Placement, PlanInputs } from './plan.ts';
 import { hex, type Hash } from './ids.ts';
 
-const transientKeys = ['v', 'env', 'hosts', 'files', 'previous', 'voters', 'counts'] as const;
+const transientKeys = [
+  'v',
+  'env',
+  'hosts',
+  'files',
+  'previous',
+  'voters',
+  'counts',
+  'replicaHosts',
+] as const;
 type TransientKey = (typeof transientKeys)[number];
 
 export type DecidedInputs = Omit<PlanInputs, TransientKey>;

@@ -209,6 +209,8 @@ export interface Storage extends Named, Partial<StorageFields> {
   /** The least size of an `iscsi` volume, and the number of its copies, which defaults to two. */
   readonly sizeBytes?: number;
   readonly copies?: number;
+  /** The number of hosts that keep a replica of `sync` storage; see `wantedStandbys` for the default. */
+  readonly standbys?: number | 'all';
   /** The absolute path of the directory on the hosts. */
   readonly path: string;
   /** Whether the path must or should be on a persistent file system other than the root file system. */

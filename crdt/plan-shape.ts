@@ -96,6 +96,9 @@ const inputs = z.looseObject({
   lacking: texts.optional(),
   approval: count.optional(),
   counts: z.record(z.string(), count).optional(),
+  replicaHosts: z
+    .record(z.string(), z.looseObject({ hosts: texts.optional(), requested: text.optional() }))
+    .optional(),
   voters: texts.optional(),
   hosts: z.array(host),
   images: z.array(image).optional(),

@@ -3,6 +3,7 @@ import type { StorageFiles } from './facts/storage-files.ts';
 import type { Hash, HostId, NodeId, ObjectId, SessionId } from './ids.ts';
 import type { ObjectLists } from './kinds/kinds.ts';
 import type { Service, ImageEntry } from './objects.ts';
+import type { ReplicaHosts } from './replica-hosts.ts';
 
 export interface Plan {
   readonly v: 1;
@@ -57,6 +58,8 @@ export interface PlanInputs extends ObjectLists {
   readonly hosts: readonly PlanHost[];
   /** The number of instances that autoscaling chose, by service ID. The planner keeps it within the service's range. */
   readonly counts?: Readonly<Record<string, number>>;
+  /** The hosts that have a copy of each replicated storage, by its ID. Not included in the hash of the plan's inputs. */
+  readonly replicaHosts?: Readonly<Record<string, ReplicaHosts>>;
   /**
    * The services' images that are stored in the cluster, sorted by reference. Pushing a name again has no effect until
    * a new plan is committed.

@@ -137,6 +137,8 @@ export interface MemberInfo {
    * 0 for this host.
    */
   readonly lastSeenMs: number | null;
+  /** The round-trip time of recent pings. Null or omitted if it has not been measured. */
+  readonly roundTripMs?: number | null;
   readonly isConnected: boolean;
   readonly isSelf: boolean;
 }

@@ -235,6 +235,8 @@ export interface DesiredView extends ViewFiles {
   readonly unrendered?: readonly string[];
   /** The storage assigned to this host's roles. Omitted if there is none. */
   readonly storage?: readonly DesiredStorage[];
+  /** The IDs of the storage of this host's roles whose copies are on other hosts. Omitted if there is none. */
+  readonly storageElsewhere?: readonly ObjectId[];
   /** Every service in the environment, with its cluster-wide port numbers and current endpoints. */
   readonly routes: readonly ServiceRoute[];
   /** The service ports that sites route to, as '<service>/<port>'. Omitted if there are none. */

@@ -35,7 +35,7 @@ import {
 } from './reading.ts';
 import type { PrivateFile, ProjectFiles } from './project-files.ts';
 import type { ComposeWarning } from './warnings.ts';
-import { readReplication, replicationKeys } from './replication.ts';
+import { readReplication, replicationKeys, readStandbys } from './replication.ts';
 import { isEmptyValue } from './top.ts';
 import type { Variables } from './variables.ts';
 import { volumePart } from './volumes.ts';
@@ -355,18 +355,15 @@ function storageOf(
   const preferred = fields?.get('role');
   if (preferred !== undefined) label(preferred.value, `${extensionKey}.role`, errors);
   const copies = textIn(entry?.value, 'copies');
-  if (entry !== undefined && copies !== undefined && copies !== '0')
-    errors.add(
-      entry.at,
-      extensionKey,
-      `${extensionKey}.copies can only be 0: omit it to replicate the data to every host of the role`,
-    );
   const { volume, lease, placement, ...replication } = readReplication(fields ?? new Map(), errors);
   const isCopied = copies !== '0';
+  const standbys = isCopied
+    ? readStandbys(fields?.get('copies'), volume !== undefined, errors)
+    : undefined;
   return {
     role,
     path: `${projectsDir}/${project}`,
-    ...(mayMove && isCopied ? { driver: 'sync' } : {}),
+    ...(mayMove && isCopied ? { driver: 'sync', ...(standbys !== undefined && { standbys }) } : {}),
     ...(mayMove ? { exclusive: true, lease, placement } : {}),
     ...(volume === undefined ? {} : { driver: 'iscsi', exclusive: true, size: volume }),
     ...(volume === undefined || isCopied ? {} : { copies: 1 }),

@@ -12,6 +12,7 @@ import { plainValue } from './extension.ts';
 import { extensionKey } from './parse-file.ts';
 import { pluginFieldNames, tableOf } from '../kinds/kinds.ts';
 import { withEscapedDollars } from './export/extension.ts';
+import { standbysMax } from '../replica-hosts.ts';
 
 /** Maps keys in the file to storage fields. */
 const fields = {
@@ -48,6 +49,25 @@ export function readReplication(
     .filter(([key]) => pluginKeys.includes(key))
     .map(([key, { value }]) => [key, plainValue(value)] as const);
   return Object.fromEntries([...valid, ...passed]);
+}
+
+/** Reads a value of `copies` other than 0, which is the number of standbys. */
+export function readStandbys(
+  entry: MapEntry | undefined,
+  isVolume: boolean,
+  errors: FileErrors,
+): Storage['standbys'] {
+  if (entry === undefined) return undefined;
+  const path = `${extensionKey}.copies`;
+  const value = String(plainValue(entry.value));
+  const standbys = value === 'all' ? value : Number(/^\d+$/.exec(value)?.[0]);
+  if (!isVolume && (standbys === 'all' || (standbys >= 1 && standbys <= standbysMax)))
+    return standbys;
+  const reason = isVolume
+    ? 'can only be 0 with `volume`: omit it to mirror the volume on two hosts'
+    : `must be the number of standbys, from 0 to ${standbysMax}, or all`;
+  errors.add(entry.value, path, `${path} ${reason}`);
+  return undefined;
 }
 
 export function printReplication(storage: Partial<Storage> = {}): Record<string, unknown> {

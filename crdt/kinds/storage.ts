@@ -16,6 +16,7 @@ import { placementDefault, placementForm, type PlacementSpec } from './placement
 import type { Rules } from '../privileges/privilege.ts';
 import type { StorageFields } from '../plugin-schema.ts';
 import { named, references } from '../privileges/references.ts';
+import { standbysMax } from '../replica-hosts.ts';
 
 type Redeclared = keyof Named | 'isShared' | 'lease' | 'placement';
 
@@ -46,6 +47,27 @@ const volumeSize = oneLeaf<number>({
   },
   isGood: isVolumeSize,
   print: formatSize,
+});
+
+const isStandbys = (value: unknown): value is number | 'all' =>
+  value === 'all' || (isWhole(value) && value >= 1 && value <= standbysMax);
+
+const standbys = oneLeaf<number | 'all'>({
+  type: `a whole number from 1 to ${standbysMax}, or all`,
+  schema: { anyOf: [{ type: 'integer', minimum: 1, maximum: standbysMax }, { const: 'all' }] },
+  read: (node, path, errors) => {
+    const text = String(valueOf(node));
+    const value = /^\d+$/.test(text) ? Number(text) : text;
+    return isStandbys(value)
+      ? value
+      : reportInvalid(
+          node,
+          path,
+          errors,
+          `must be a whole number from 1 to ${standbysMax}, or all`,
+        );
+  },
+  isGood: isStandbys,
 });
 
 const drivers = ['local', 'sync', 'iscsi'] as const;
@@ -169,6 +191,18 @@ export const storageKind: Kind<Omit<Storage, keyof StorageFields>, StorageSpec, 
       example: '1',
       form: whole({ min: 1, max: 2 }),
       level: 7,
+      refersTo: 'none',
+      privilege: 'none',
+    },
+    standbys: {
+      title: 'number of standbys',
+      promotion: 'initial',
+      about:
+        'The number of hosts that keep a replica of storage with `driver: sync`, in different sites if possible. Defaults to 2 for a new Compose project, and otherwise to all hosts of the role.',
+      example: '2',
+      form: standbys,
+      level: 9,
+      change: 'nothing',
       refersTo: 'none',
       privilege: 'none',
     },
@@ -322,6 +356,7 @@ function checkCombinations(spec: Partial<StorageSpec>, file: FieldReader): void 
       'driver',
       'sync replication requires the storage to be active on one host at a time; set `exclusive: true`',
     );
+  if (spec.driver !== 'sync') file.report('standbys', 'requires `driver: sync`');
   if (spec.isExclusive !== true)
     for (const field of ['lease', 'placement']) file.report(field, 'requires `exclusive: true`');
 }

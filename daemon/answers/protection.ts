@@ -1,5 +1,5 @@
 /**
- * The verdict on whether a project survives the loss of a host, and its text. The CLI and the web UI load this file, so
+ * The verdict on whether a project survives the loss of a host or a site, and its text. The CLI and the web UI load this file, so
  * keep its imports light. The types are public API: add fields, but never change or remove one.
  */
 import { count } from '../../crdt/listed.ts';
@@ -17,6 +17,12 @@ export interface Protection {
   readonly standbys: readonly string[];
   /** The most important reason is first. Empty if the project is protected. */
   readonly reasons: readonly ProtectionReason[];
+  /** Whether it also runs again after the loss of all hosts of any one site. Omitted unless hosts are in several sites. */
+  readonly survivesSite?: boolean;
+  /** The sites whose loss it would not survive. Omitted if there are none, or if it is `unprotected` anyway. */
+  readonly fatalSites?: readonly string[];
+  /** Why it is less protected than it could be. These do not affect `state`. Omitted if there are none. */
+  readonly limits?: readonly ProtectionReason[];
 }
 
 /**
@@ -54,7 +60,11 @@ export function formatProtectionTotals(all: readonly Protection[]): string | nul
   if (projects.length === 0) return null;
   const { protected: ready = [], preparing = [] } = Object.groupBy(projects, ({ state }) => state);
   const more = preparing.length === 0 ? '' : `, ${preparing.length} preparing`;
-  return `${count(projects.length, 'project')}: ${ready.length} protected${more}`;
+  const hasSites = projects.some(({ survivesSite }) => survivesSite !== undefined);
+  const ofSites = hasSites
+    ? `, ${projects.filter(({ survivesSite }) => survivesSite).length} against the loss of a site`
+    : '';
+  return `${count(projects.length, 'project')}: ${ready.length} protected${ofSites}${more}`;
 }
 
 export function formatReason({ subject, text, kind, remedy }: ProtectionReason): string {

@@ -25,6 +25,7 @@ import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { envMembers } from './members.ts';
 import { leaseFactsOf } from './reported-leases.ts';
 import type { Reason } from '../../crdt/reason.ts';
+import { failureDomainOf } from '../../crdt/failure-domains.ts';
 
 export interface DesiredStateBuilderParts {
   readonly member: LocalMember;
@@ -211,7 +212,7 @@ export class DesiredStateBuilder {
       return {
         host: id,
         deadForMs: sinceMs === undefined ? null : nowMs - sinceMs,
-        location: meta['location'] ?? '',
+        location: failureDomainOf({ meta }),
         isWitness: meta['witness'] === 'true',
         heldCount: heldBy.get(id)?.length ?? 0,
         isNever: meta['voter'] === 'never',

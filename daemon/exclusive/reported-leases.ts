@@ -9,7 +9,9 @@ import { leaseTopic, newestChosen, type HostLeaseFact } from './facts.ts';
 import { GrantCache, trustedLeaseFact } from './grants.ts';
 
 /** Returns the lease status published by each member of this environment, without claims that the voters contradict. */
-export function leaseFactsOf(node: NodeApi): readonly HostLeaseFact[] {
+export function leaseFactsOf(
+  node: Pick<NodeApi, 'self' | 'hosts' | 'facts' | 'leaseGrants' | 'leaseInputs'>,
+): readonly HostLeaseFact[] {
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host]));
   const known = { grants: node.leaseGrants(), inputs: node.leaseInputs() };
   return node.facts(leaseTopic).flatMap(({ owner, value: fact }) => {

@@ -5,17 +5,12 @@
 import type { KnownHost } from './input.ts';
 import { byName } from './order.ts';
 import { readNetwork } from '../../crdt/addresses/networks.ts';
+import { failureDomainKeys } from '../../crdt/failure-domains.ts';
 
 export interface Lane<T> {
   readonly name: string;
   readonly members: readonly T[];
 }
-
-/**
- * Metadata keys that describe a host's location. By default, hosts are grouped by the first key that more than half of
- * them have.
- */
-const locationKeys = ['dc', 'site', 'zone', 'rack'];
 
 export const byNetwork = 'network';
 
@@ -44,10 +39,11 @@ export function hostLanes(
   });
 }
 
+/** Returns the first key for a site that more than half of the hosts have. */
 function defaultGroupKey(hosts: readonly KnownHost[]): string {
   const having = (key: string): number =>
     hosts.filter(({ meta }) => Object.hasOwn(meta, key) && meta[key] !== '').length;
-  return locationKeys.find((key) => having(key) * 2 > hosts.length) ?? byNetwork;
+  return failureDomainKeys.find((key) => having(key) * 2 > hosts.length) ?? byNetwork;
 }
 
 export function roleLanes<T extends { readonly name: string; readonly role: string }>(

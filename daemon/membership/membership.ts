@@ -202,6 +202,11 @@ export class Membership {
     return this.#table.get(node)?.lastHeardMs ?? null;
   }
 
+  /** Returns the recent round-trip time to a member, or null if it has not been measured. */
+  roundTripMs(node: NodeId): number | null {
+    return this.#prober.roundTrips.of(node);
+  }
+
   /** Lists all members except this node, sorted by ID. */
   list(): readonly Member[] {
     const copies = [...this.#table.members()].map((member) => ({ ...member }));
@@ -239,7 +244,7 @@ export class Membership {
         break;
       }
       case 'ack':
-        this.#onAck(sender, message);
+        this.#onAck(sender, message, nowMs);
         break;
       case 'ask':
         if (this.#table.get(message.n) !== undefined) this.#prober.onAsk(sender.id, message, nowMs);
@@ -255,8 +260,9 @@ export class Membership {
     }
   }
 
-  #onAck(sender: Member, message: Extract<Message, { k: 'ack' }>): void {
+  #onAck(sender: Member, message: Extract<Message, { k: 'ack' }>, nowMs: number): void {
     if (message.n === null) {
+      this.#prober.roundTrips.answered(sender.id, message.q, nowMs);
       this.#table.onAlive(sender, message.i);
       this.#prober.onAck(sender.id, message);
       return;

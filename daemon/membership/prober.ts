@@ -8,6 +8,7 @@
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Config } from '../base/config.ts';
 import type { LocalHealth } from './health.ts';
+import { RoundTrips } from './round-trips.ts';
 
 export type ProbeMessage =
   | { readonly k: 'ping'; readonly q: number }
@@ -64,6 +65,7 @@ export class Prober {
   readonly #options: ProberOptions;
   readonly #probes = new Map<NodeId, Probe>();
   readonly #relays = new Map<number, Relay>();
+  readonly roundTrips = new RoundTrips();
   #q = 0;
 
   constructor(options: ProberOptions) {
@@ -86,8 +88,9 @@ export class Prober {
       affectsLocalHealth,
     };
     this.#probes.set(target, probe);
-    if (this.#options.isConnected(target)) this.#options.send(target, { k: 'ping', q: probe.q });
-    else this.#goIndirect(probe, nowMs);
+    if (!this.#options.isConnected(target)) return this.#goIndirect(probe, nowMs);
+    this.roundTrips.sent(target, probe.q, nowMs);
+    this.#options.send(target, { k: 'ping', q: probe.q });
   }
 
   /** Completes a probe successfully because a frame has arrived from its target. */
@@ -109,6 +112,7 @@ export class Prober {
 
   forget(target: NodeId): void {
     this.#probes.delete(target);
+    this.roundTrips.forget(target);
   }
 
   /** Discards all probes in flight. Their results are meaningless after this node has been starved of CPU. */

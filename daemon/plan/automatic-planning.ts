@@ -26,6 +26,8 @@ import { compareText } from '../../crdt/codec.ts';
 import { committedInputs, emptyDynamics, leaseSubjects } from './leases/leases.ts';
 import { eligibleCandidates } from './leases/candidates.ts';
 import { hasSameLists } from './files/member-lists.ts';
+import { isSameValue } from '../../crdt/same-value.ts';
+import { upkeepIntervalMs, describeCopyChanges } from './replicas/replica-upkeep.ts';
 
 /** How long the cluster must be unchanged before a plan is committed automatically. */
 const quietMs = 2_000;
@@ -53,6 +55,7 @@ export class AutomaticPlanning {
   /** The configuration that this host last proposed in place of a plan that it rejected. */
   #proposed: DecidedInputs | null = null;
   readonly #rebalancing: AutomaticRebalancing;
+  #copiesDueMs = 0;
 
   constructor(options: PlanningOptions, planner: Planner) {
     this.#options = options;
@@ -83,10 +86,13 @@ export class AutomaticPlanning {
       this.#key = key;
       this.#sinceMs = nowMs;
       this.#isDone = false;
+      this.#copiesDueMs = 0;
     }
     if (this.#isDone) {
-      if (planEpoch !== null && !this.#options.isRefusing())
+      if (planEpoch === null || this.#options.isRefusing()) return;
+      if (!this.#maintainCopies(committed, planEpoch, nowMs))
         this.#rebalance(committed, planEpoch, nowMs);
+      this.dueMs = Math.min(this.dueMs, this.#copiesDueMs);
       return;
     }
     if (nowMs < this.#sinceMs + quietMs) {
@@ -107,7 +113,10 @@ export class AutomaticPlanning {
       isMergePending ||
       hasJoinedSince(committed.inputs.hosts, inputs.hosts) ||
       ('host' in committed.pointer.author && isMissingHost(committed.inputs.hosts, inputs.hosts));
-    if (!isNeeded && isSameOutcome(proposal, committed)) return;
+    if (!isNeeded && isSameOutcome(proposal, committed)) {
+      if (inputs.replicaHosts !== undefined) this.dueMs = nowMs;
+      return;
+    }
     this.#options.emit({
       kind: 'plan.automatic',
       severity: 'info',
@@ -118,6 +127,7 @@ export class AutomaticPlanning {
           : 'committed a new plan because hosts changed',
       details: { planEpoch: planEpoch ?? 0 },
     });
+    this.#reportCopies(committed.inputs, inputs);
     // Schedule a retry in case the commit fails, for example on a full disk. A successful commit changes the plan,
     // which cancels the retry.
     this.#isDone = false;
@@ -137,6 +147,25 @@ export class AutomaticPlanning {
     const isRepeated = this.#proposed !== null && isSameDecision(this.#proposed, rest);
     this.#proposed = rest;
     return isRepeated ? rest : decided;
+  }
+
+  /** Commits a plan if copies of storage have to be added or removed, and returns whether it did. */
+  #maintainCopies(committed: CommittedPlan, planEpoch: number, nowMs: number): boolean {
+    if (nowMs < this.#copiesDueMs) return false;
+    this.#copiesDueMs = Number.POSITIVE_INFINITY;
+    if (committed.inputs.replicaHosts === undefined) return false;
+    const inputs = this.#planner.inputs(decidedOf(committed.inputs));
+    this.#copiesDueMs = nowMs + upkeepIntervalMs(inputs);
+    if (isSameValue(inputs.replicaHosts, committed.inputs.replicaHosts)) return false;
+    this.#copiesDueMs = nowMs + retryMs;
+    this.#reportCopies(committed.inputs, inputs);
+    this.#options.commit({ inputs, plan: this.#planner.compute(inputs), planEpoch });
+    return true;
+  }
+
+  #reportCopies(before: PlanInputs, after: PlanInputs): void {
+    const text = describeCopyChanges(before, after);
+    if (text !== null) this.#options.emit({ kind: 'storage.copies', severity: 'info', text });
   }
 
   #rebalance(committed: CommittedPlan, planEpoch: number, nowMs: number): void {
@@ -259,7 +288,8 @@ function isSameOutcome(a: Planned, b: Planned): boolean {
  * runtime state.
  */
 function mayHoldKey({ inputs, plan: { placements } }: Planned): string {
-  const seen = committedInputs(inputs, placements);
+  // `#maintainCopies` handles changes of the hosts that have copies.
+  const seen = committedInputs({ ...inputs, replicaHosts: {} }, placements);
   const subjects = [...leaseSubjects(seen).values()];
   return JSON.stringify(
     subjects.map((subject) => [

@@ -43,12 +43,12 @@ export function inputHash(inputs: PlanInputs, sha256: (bytes: Uint8Array) => Uin
 
 export function plan(inputs: PlanInputs, sha256: (bytes: Uint8Array) => Uint8Array): Plan {
   const canonical = canonicalInputs(inputs);
-  const { files = [] } = inputs;
-  let filled = fill({ ...canonical, files }, canonical);
+  const { files = [], replicaHosts = {} } = inputs;
+  let filled = fill({ ...canonical, files, replicaHosts }, canonical);
   // Moves in one pass free capacity that the next pass can use. Repeating until the placements converge ensures that
   // planning again changes nothing.
   for (let pass = 1; pass < passesMax && !filled.isSettled; pass++)
-    filled = fill({ ...canonical, files, previous: filled.placements }, canonical);
+    filled = fill({ ...canonical, files, replicaHosts, previous: filled.placements }, canonical);
   const hasLeases = leaseSubjects(canonical).size > 0;
   return {
     v: 1,

@@ -14,6 +14,8 @@ import type { PlanningLeases } from './leases/planning-leases.ts';
 import type { WallTime } from './schedule/windows.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { PluginCalls } from '../base/plugin-calls.ts';
+import type { ReplicaReports } from './replicas/replica-reports.ts';
+import type { DeadHosts } from './replicas/replica-upkeep.ts';
 
 export interface PlanningOptions {
   readonly clusterId: ClusterId;
@@ -37,6 +39,10 @@ export interface PlanningOptions {
   readonly factsOf?: NodeApi['facts'];
   readonly factOf?: NodeApi['fact'];
   filesOf(storage: readonly Storage[], members: readonly HostView[]): readonly StorageFiles[];
+  /** Reads what the hosts report about their copies of storage. If omitted, every host of a role keeps a copy. */
+  replicaReports?(members: readonly HostView[]): ReplicaReports;
+  /** The daemon's real tracker, when planning a hypothetical state. */
+  readonly deadHosts?: DeadHosts;
   /** The file that records which hosts have volume data for which instances, if there is one. */
   readonly dataFile?: DataFile;
   /**

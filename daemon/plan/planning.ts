@@ -38,6 +38,9 @@ import { renderPlugins } from './render-plugins.ts';
 import { desiredTunnel, hostPaths } from './host-paths.ts';
 import { withHostAddresses } from './files/member-lists.ts';
 import { memoized } from '../../crdt/memoized.ts';
+import { planReplicaHosts } from './replicas/replica-planning.ts';
+import { DeadHosts } from './replicas/replica-upkeep.ts';
+import { replicaHostsLevel } from '../../crdt/replica-hosts.ts';
 
 const hasWindows = memoized((services: PlanInputs['services']) =>
   services.some(({ window }) => window !== undefined),
@@ -60,6 +63,7 @@ export class Planning {
    */
   #evaluatedPlaces: readonly Placement[] | null = null;
   #failoverDueMs = Number.POSITIVE_INFINITY;
+  readonly #deadHosts: DeadHosts;
   readonly #departures = new Departures();
   #wasTimeDependent = true;
   /** How often each pass has run, for metrics and tests. */
@@ -77,6 +81,7 @@ export class Planning {
     this.#rolling = new Rollouts(options, this.hosts);
     this.#watcher = watcher ?? this.#rolling;
     this.#automatic = new AutomaticPlanning(options, this);
+    this.#deadHosts = options.deadHosts ?? new DeadHosts();
     this.kept = options.kept ?? new VolumeData(options.dataFile);
   }
 
@@ -119,6 +124,7 @@ export class Planning {
     if (this.#options.isOut()) return this.#stopAll();
     const committed = this.#options.committed();
     this.kept.look(this.hosts.members(), this.#options.facts());
+    this.#deadHosts.note(this.hosts.members(), nowMs);
     this.#automatic.evaluate(committed, nowMs);
     if (committed === null) return false;
     this.#evaluatedPlaces = this.#placesOf(committed);
@@ -248,7 +254,21 @@ export class Planning {
 
   /** Builds plan inputs from the current desired state and hosts, with the committed placements as the starting point. */
   inputs(decided = this.desired()): PlanInputs {
-    return this.#withFiles({ ...decided, ...this.#observedInputs() });
+    return this.#withReplicaHosts(this.#withFiles({ ...decided, ...this.#observedInputs() }));
+  }
+
+  #withReplicaHosts(inputs: PlanInputs): PlanInputs {
+    const isSupported = (this.#options.envView().needs ?? firstLevel) >= replicaHostsLevel;
+    const reports = isSupported ? this.#options.replicaReports?.(this.hosts.members()) : undefined;
+    if (reports === undefined) return inputs;
+    const replicaHosts = planReplicaHosts({
+      inputs,
+      committed: this.#options.committed()?.inputs,
+      reports,
+      isLost: (host) => this.#deadHosts.isLost(host, this.#options.envView().standbyTimeoutMs),
+      compute: (some) => this.compute(some),
+    });
+    return Object.keys(replicaHosts).length === 0 ? inputs : { ...inputs, replicaHosts };
   }
 
   /** Builds hypothetical plan inputs for the given desired state and members; see `HypotheticalCluster`. */
@@ -256,7 +276,12 @@ export class Planning {
     const active = keepsConfiguration ? this.#options.committed() : null;
     const decided = active === null ? undefined : decidedOf(active.inputs);
     const kept = this.kept.among(members);
-    const supposed = { envView: () => view, hosts: () => members, kept };
+    const supposed = {
+      envView: () => view,
+      hosts: () => members,
+      kept,
+      deadHosts: this.#deadHosts,
+    };
     return new Planning({ ...this.#options, ...supposed }, this.#rolling).inputs(decided);
   }
 

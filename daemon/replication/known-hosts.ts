@@ -26,6 +26,7 @@ export interface KnownHostsOptions {
     statusOf(node: NodeId): Liveness;
     /** Returns when the node was last heard from, or null if not since this daemon started. */
     lastHeardMs(node: NodeId): number | null;
+    roundTripMs(node: NodeId): number | null;
   };
   readonly connected: () => readonly NodeId[];
   readonly nowMs: () => number;
@@ -148,6 +149,7 @@ export class KnownHosts {
         host,
         liveness: liveness.statusOf(node),
         lastSeenMs: isSelf ? 0 : heardMs === null ? null : Math.round(atMs - heardMs),
+        roundTripMs: liveness.roundTripMs(node),
         isConnected: isSelf || links.has(node),
         isSelf,
       };

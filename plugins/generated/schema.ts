@@ -1,5 +1,6 @@
 /** Generated from `plugins/list.ts` by `npm run generate`. */
 import sites from '../sites/schema.ts';
+import storage from '../storage/schema.ts';
 import block from '../block/schema.ts';
 import firewall from '../firewall/schema.ts';
 import network from '../network/schema.ts';
@@ -25,6 +26,7 @@ import promotion from '../promotion/schema.ts';
 
 export const pluginSchemas = [
   sites,
+  storage,
   block,
   firewall,
   network,

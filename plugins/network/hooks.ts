@@ -2,6 +2,7 @@ import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { allocatePorts } from './operations/public-ports.ts';
 import { networkSettings } from './operations/settings.ts';
 import { networkProblems, tunnelChecks, waitForTunnels } from './operations/status.ts';
+import { distantVoters } from './distant-voters.ts';
 
 const unfinished = {
   subject: 'network.encrypt',
@@ -16,6 +17,7 @@ export default defineHooks({
   doctorChecks: tunnelChecks,
   checks: [
     { code: 'tunnel', find: networkProblems },
+    { code: 'distant-voters', find: distantVoters },
     {
       code: 'encryption-switch',
       find: (node) =>

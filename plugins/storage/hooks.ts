@@ -19,8 +19,10 @@ import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
 import { envMembers } from '../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { tiesToHost } from '../../daemon/plan/data/volume-data.ts';
+import { standbyTimeout } from './operations/standby-timeout.ts';
 
 export default defineHooks({
+  settings: { 'standby-timeout': standbyTimeout },
   checks: [
     {
       code: 'no-copy',

@@ -18,6 +18,7 @@ import {
   realExtras,
   rentedHost,
   simulatedExtras,
+  copiesPerProject,
   type Setup,
 } from './setup.ts';
 import { Violation } from './state.ts';
@@ -32,6 +33,7 @@ import {
 import { checkStatus } from './truth.ts';
 import { editFiles, publishImage, pushCommit } from './versions.ts';
 import { checkWitness } from './witness.ts';
+import { hostsWithAllWrites, findCopies } from './copies.ts';
 
 export interface Exploration {
   /** The steps that ran. A step that did not apply, such as a command on a host that is off, is left out. */
@@ -58,6 +60,7 @@ export async function explore(
   let violation: Exploration['violation'] = null;
   try {
     await deploy(run);
+    await findCopies(run);
     for (let step = source(run.state); step !== null; step = source(run.state)) {
       print(`> ${formatStep(step)}`);
       steps.push(step);
@@ -96,7 +99,7 @@ export function formatFailure(name: string, { violation, sequence }: Exploration
   return `# ${problem.replaceAll('\n', '\n# ')}\n${formatSequence(sequence)}`;
 }
 
-/** Creates the cluster, and waits until every project has its first write on all of its hosts. */
+/** Creates the cluster, and waits until every project has its first write in all of its copies. */
 export async function deploy(run: Run): Promise<void> {
   const { operator, state } = run;
   const unavailable = state.canJump ? realExtras : [...simulatedExtras, 'pushes', ...workloads];
@@ -120,12 +123,14 @@ export async function deploy(run: Run): Promise<void> {
     await operator.until(`${name} accepts a write`, () => client.probe(true));
     if (isOnVolume(state.setup, client.project)) continue;
     const env = state.envOf(client.project);
-    for (const host of hostsOf(state.setup).filter(
-      (one) => one.env === env && one.hasRole && !one.isSpare,
-    ))
-      await operator.until(`${host.name} has a copy of ${name}`, async () =>
-        client.writes.isOnDisks((await run.cluster.readDisk(host.name)).writes),
-      );
+    const hosts = hostsOf(state.setup).flatMap((one) =>
+      one.env === env && one.hasRole && !one.isSpare ? one.name : [],
+    );
+    const count = Math.min(hosts.length, copiesPerProject);
+    await operator.until(
+      `${name} has ${count} copies`,
+      async () => (await hostsWithAllWrites(run, client, hosts)).length >= count,
+    );
   }
   if (state.setup.extras.includes('provider')) await untilRented(run);
   // Let the hosts report their copies to each other.
@@ -148,6 +153,7 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
   if (step.kind === 'wait') {
     await run.wait(step.seconds * 1_000);
     await findQuarantined(run);
+    await findCopies(run);
     return true;
   }
   if (step.kind === 'check status') return await checkStatus(run).then(() => true);

@@ -18,9 +18,17 @@ import {
 import { chooseWorkload, deployVersion, isDeploymentSeed } from './deployment-steps.ts';
 import { isPossible } from './faults.ts';
 import { features, type Feature, type Project } from './projects.ts';
-import { commonExtras, realExtras, simulatedExtras, type Extra, type Setup } from './setup.ts';
+import {
+  commonExtras,
+  realExtras,
+  simulatedExtras,
+  largeLayouts,
+  type Extra,
+  type Setup,
+} from './setup.ts';
 import type { HostState, State } from './state.ts';
 import type { HostAction, Step } from './steps.ts';
+import { isGrowthSeed, loseStandby, loseSite, changeCopies } from './growth-steps.ts';
 
 /** Returns steps, or none if this kind of step does not apply now. */
 type Kind = (state: State, project: Project) => readonly (Step | LateSteps)[];
@@ -76,9 +84,9 @@ export class Generator {
     const random = new SimRandom(`explorer/${seed}`);
     this.#random = random;
     const isDeploying = isSimulated && isDeploymentSeed(seed);
-    const extra = isDeploying
-      ? deployingExtras[seed % deployingExtras.length]
-      : extraOf(seed, isSimulated);
+    const isGrowing = isGrowthSeed(seed);
+    const usual = isGrowing && seed % 5 !== 1 ? undefined : extraOf(seed, isSimulated);
+    const extra = isDeploying ? deployingExtras[seed % deployingExtras.length] : usual;
     const hasStaging = random.chance(0.08);
     const names =
       hasStaging || random.chance(0.08) ? (['shop', 'blog'] as const) : (['shop'] as const);
@@ -99,7 +107,7 @@ export class Generator {
       const kept = chosen.filter((one) => one !== 'site');
       return { name, features: [...kept, ...chooseWorkload(own)] };
     });
-    const picked = random.pick(layouts);
+    const picked = random.pick(isGrowing ? largeLayouts : layouts);
     // A volume needs two pools.
     const layout = extra === 'iscsi' && picked === 'one' ? 'two' : picked;
     const method = random.fork('method').chance(0.25) ? 'rsync' : 'btrfs';
@@ -132,6 +140,7 @@ export class Generator {
       always.push(this.#commands(secretCommands));
     if (seed > lastFixedSeed && !isDeploying)
       always.push(seed % 4 < 2 ? this.#engineFaults() : this.#storageSteps());
+    if (isGrowing) always.push(this.#growthSteps(), this.#growthSteps());
     // The first scheduled backup.
     if (extra === 'backups')
       this.#queue.push({ kind: 'jump', hours: 1 }, { kind: 'wait', seconds: 6 });
@@ -197,6 +206,13 @@ export class Generator {
       this.#commands(others),
       ...(extra === 'pushes' ? [this.#commands(settingCommands)] : []),
     ];
+  }
+
+  #growthSteps(): readonly (readonly [weight: number, Kind])[] {
+    return [loseStandby, loseSite, changeCopies].map((steps) => [
+      1,
+      (state, project) => steps(state, project, this.#random),
+    ]);
   }
 
   #engineFaults(): readonly (readonly [weight: number, Kind])[] {

@@ -3,7 +3,14 @@ import type { Cluster, CommandResult } from './cluster.ts';
 import { preparationOf } from './extras.ts';
 import type { Edit } from './edits.ts';
 import { composePath, filesOf, type Project } from './projects.ts';
-import { hostsOf, isAdopted, isOnVolume, role } from './setup.ts';
+import {
+  hostsOf,
+  isAdopted,
+  isOnVolume,
+  role,
+  largeLayouts,
+  standbyTimeoutSeconds,
+} from './setup.ts';
 import { Violation, type HostState, type State } from './state.ts';
 
 export const passphrasePath = '/root/passphrase';
@@ -76,6 +83,10 @@ export class Operator {
       `init --name test --env prod --role ${role} --passphrase-file ${passphrasePath}`,
     );
     this.#state.host('h1')!.isMember = true;
+    if (plans[0]!.site !== undefined)
+      await this.must('h1', `host set h1 dc=${plans[0]!.site} --yes`);
+    if (largeLayouts.some((one) => one === setup.layout))
+      await this.must('h1', `env set standby-timeout ${standbyTimeoutSeconds}s --yes`);
     if (setup.hasStaging) await this.must('h1', 'env create staging --before prod --empty');
     for (const { name, hasRole } of plans.slice(1)) {
       const result = await this.join(this.#state.host(name)!, 'h1', hasRole);
@@ -124,7 +135,8 @@ export class Operator {
   }
 
   async join(host: HostState, through: string, hasRole: boolean): Promise<CommandResult> {
-    const flags = `--env ${host.env}${hasRole ? ` --role ${role}` : ' --witness'}`;
+    const site = host.site === undefined ? '' : ` --meta dc=${host.site}`;
+    const flags = `--env ${host.env}${hasRole ? ` --role ${role}` : ' --witness'}${site}`;
     const ticket = await this.#run(through, `invite --json ${flags}`);
     if (ticket.code !== 0) return ticket;
     const result = await this.#cluster.trellis(host.name, ['join'], ticket.stdout);

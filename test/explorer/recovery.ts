@@ -1,6 +1,6 @@
 /**
  * The Recovery check: after all faults are healed, deliberate stops are undone and the advice of findings and errors is
- * followed, every service runs and every host with its role has a copy. The Writes check makes sure that it runs with its
+ * followed, every service runs and has its copies. The Writes check makes sure that it runs with its
  * data.
  */
 import type { HostRow } from '../../daemon/answers/host.ts';
@@ -13,11 +13,12 @@ import { healAll } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { isDestructive, mayRun, runCommand } from './run-command.ts';
 import type { Run } from './run.ts';
-import { isOnVolume, rentedHost, role } from './setup.ts';
+import { isOnVolume, rentedHost, role, copiesPerProject } from './setup.ts';
 import { Violation } from './state.ts';
 import type { CommandStep } from './steps.ts';
 import { checkGit } from './git.ts';
 import { restoreFirstVersion } from './versions.ts';
+import { untilCopiesAreSpread } from './copies.ts';
 
 /** How long the cluster gets to recover before each round of advice. */
 const patienceMs = [20_000, 20_000, 30_000, 60_000];
@@ -102,7 +103,14 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     const copies = isOnVolume(state.setup, client.project)
       ? await copyHosts(run, anyHost())
       : standbys;
-    problem ??= await untilReplicated(run, client, copies, limitMs);
+    const members = copies.filter((name) => state.host(name)?.isMember === true);
+    const isLimited = !isOnVolume(state.setup, client.project) && members.length > copiesPerProject;
+    problem ??= await (isLimited ? untilCopiesAreSpread : untilReplicated)(
+      run,
+      client,
+      members,
+      limitMs,
+    );
     problem ??= await leftoverPark(run, anyHost());
     if (problem === null) return;
     if (hosts?.every(({ roles }) => !roles.includes(role)) === true)

@@ -1,14 +1,31 @@
 /** The cluster with which a sequence begins. */
 import type { Project } from './projects.ts';
 
-/** The number of hosts with the role `main`, and of those that only vote. */
+interface Layout {
+  /** The number of hosts with the role `main`, and of those that only vote. */
+  readonly data: number;
+  readonly witnesses: number;
+  /** A letter for the site of each host, including the spare one. */
+  readonly sites?: string;
+}
+
 export const layouts = {
   one: { data: 1, witnesses: 0 },
   two: { data: 2, witnesses: 0 },
   witness: { data: 2, witnesses: 1 },
   three: { data: 3, witnesses: 0 },
   five: { data: 5, witnesses: 0 },
-} as const;
+  lopsided: { data: 5, witnesses: 0, sites: 'aaabcb' },
+  six: { data: 6, witnesses: 0, sites: 'aabbcca' },
+  twin: { data: 6, witnesses: 1, sites: 'aaabbbcb' },
+  halves: { data: 6, witnesses: 0, sites: 'aaabbbc' },
+  eight: { data: 8, witnesses: 0, sites: 'aaaabbbcc' },
+} as const satisfies Record<string, Layout>;
+
+/** The layouts with more hosts than copies. Their standbys are replaced after `standbyTimeoutSeconds`. */
+export const largeLayouts = ['five', 'lopsided', 'six', 'twin', 'halves', 'eight'] as const;
+export const standbyTimeoutSeconds = 15;
+export const copiesPerProject = 3;
 
 /**
  * What only simulated clusters can have.
@@ -49,20 +66,21 @@ export interface HostPlan {
   readonly hasRole: boolean;
   /** A spare host stays off until a step joins it. */
   readonly isSpare: boolean;
+  readonly site: string | undefined;
 }
 
 export const role = 'main';
 export const rentedHost = 'rented-1';
 
 export function hostsOf({ layout, hasStaging }: Setup): readonly HostPlan[] {
-  const { data, witnesses } = layouts[layout];
+  const { data, witnesses, sites }: Layout = layouts[layout];
   const host = { env: 'prod', hasRole: true, isSpare: false };
   return [
     ...Array.from({ length: data }, () => host),
     ...Array.from({ length: witnesses }, () => ({ ...host, hasRole: false })),
     { ...host, isSpare: true },
     ...(hasStaging ? [{ ...host, env: 'staging' }] : []),
-  ].map((one, index) => ({ ...one, name: `h${index + 1}` }));
+  ].map((one, index) => ({ ...one, name: `h${index + 1}`, site: sites?.[index] }));
 }
 
 export function hostCountOf(setup: Setup): number {

@@ -6,6 +6,7 @@ import { envOf, hostsOf, rentedHost, type Setup } from './setup.ts';
 export interface HostState {
   readonly name: string;
   readonly env: string;
+  readonly site: string | undefined;
   isMember: boolean;
   /** Whether the host was removed without leaving, so that it still has its old identity. */
   isRemoved: boolean;
@@ -25,6 +26,8 @@ export class State {
   readonly primaries = new Map<Project, string>();
   /** The last output of `storage ls` named this quarantined data, as the arguments 'STORAGE DATA --host HOST'. */
   quarantined: readonly string[] = [];
+  /** The hosts that `storage ls` last listed for `shop`. It is asked only in clusters with more hosts than copies. */
+  copies: readonly string[] = [];
   /** Whether the rented host has data that nobody has agreed to lose. */
   mustKeepNotes = false;
   /** The edits in the operator's files, for each project whose files have ever been edited. */
@@ -42,10 +45,13 @@ export class State {
   constructor(setup: Setup, canJump: boolean) {
     this.setup = setup;
     this.canJump = canJump;
-    const rented = setup.extras.includes('provider') ? [{ name: rentedHost, env: 'prod' }] : [];
-    this.hosts = [...hostsOf(setup), ...rented].map(({ name, env }) => ({
+    const rented = setup.extras.includes('provider')
+      ? [{ name: rentedHost, env: 'prod', site: undefined }]
+      : [];
+    this.hosts = [...hostsOf(setup), ...rented].map(({ name, env, site }) => ({
       name,
       env,
+      site,
       isMember: false,
       isRemoved: false,
       isOn: false,

@@ -71,7 +71,7 @@ export function composeText(exported: Exported): string {
     ([name, site]) => [name, { ...site, service: context.keyOf(String(site['service'])) }] as const,
   );
   const own = withoutUndefined({
-    copies: isCopied ? undefined : 0,
+    copies: isCopied ? storage?.standbys : 0,
     ...printReplication(storage),
     // `apply` pins a project that uses the paths of one host.
     ...(services.flatMap(hostSpecificPaths).length > 0 && { placement: undefined }),

@@ -36,6 +36,12 @@ export const servicesAndLeases = {
     meaning: 'A majority of the voters is unreachable',
     remedy: 'Bring the hosts back, or [recover the quorum](../guides/recover-quorum.md)',
   },
+  'distant-voters': {
+    severity: 'notice',
+    meaning:
+      'A round trip to a voter takes over 100 ms, which is too long for the lease profile `fast`',
+    remedy: 'Use the profile `wan`',
+  },
   'all-failed': {
     severity: 'alarm',
     holdMs: 5_000,

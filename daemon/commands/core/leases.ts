@@ -315,6 +315,7 @@ export const leaseCommands = section('leases', {
       '`syslog.role ROLE` receives syslog on port 514, and `syslog.upstream HOST:PORT` forwards the log over TCP.\n\n' +
       '`paths.allow DIRECTORIES` replaces the list of host directories that operators who are not admins may use, besides /srv/trellis. `paths.allow default` empties it.\n\n' +
       '`build.cpu 2` and `build.memory 4Gi` limit each build from Git. `default` is half of the host, and `off` is no limit.\n\n' +
+      '`standby-timeout 2h` sets how long a host must be dead before other hosts get its copies of storage. The `default` is 30m.\n\n' +
       '`host-lifetime 90d` raises an alert for each host that joined longer ago than that and is due for rebuilding. `host-lifetime off` ends this.\n\n' +
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
       '`acme.dnsSecret NAME` names a secret with KEY=value lines for DNS validation at Cloudflare, Hetzner, DigitalOcean or an RFC 2136 server, which wildcard certificates need. ' +
@@ -348,6 +349,7 @@ export const leaseCommands = section('leases', {
           ...['dns', 'time', 'mail'].flatMap((server) =>
             ['role', 'upstream', 'local'].map((key) => `${server}.${key}`),
           ),
+          'standby-timeout',
           'host-lifetime',
           'build.cpu',
           'build.memory',

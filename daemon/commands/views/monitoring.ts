@@ -49,6 +49,7 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
     ...withMore(
       [
         ...protectionLines(data, params['all'] === true),
+        ...limitLines(data, params['all'] === true),
         ...otherFailoverNotes(data).flatMap(({ subject, text }) =>
           named.has(subject) ? [] : text,
         ),
@@ -103,6 +104,18 @@ function protectionLines(
           )
         : `${project}: ${reason.subject}`;
     return formatReason({ ...reason, subject });
+  });
+}
+
+/** Gives one line to all projects that are less protected for the same reason. */
+function limitLines({ protection = [] }: StatusAnswer, isComplete: boolean): readonly string[] {
+  const limits = protection.flatMap((one) => one.limits ?? []);
+  return [...Map.groupBy(limits, ({ text }) => text).values()].map((group) => {
+    const names = group.map(({ subject }) => subject);
+    return formatReason({
+      ...group[0]!,
+      subject: listed(names, isComplete ? Infinity : projectsShownMax),
+    });
   });
 }
 

@@ -13,6 +13,7 @@ import type { ClusterError, ErrorCode } from '../../base/errors.ts';
 import type { MoveAnswer } from '../../answers/lease.ts';
 import type { Params } from '../client.ts';
 import type { Style, ViewContext } from '../terminal.ts';
+import { toObstacles } from '../../answers/protection.ts';
 
 const secretsNamedMax = 5;
 
@@ -42,7 +43,7 @@ export function projectShow({ obstacles, ...row }: ProjectDetails, { style }: Vi
   const { state: verdict = obstacles?.length === 0 ? 'protected' : 'unprotected', standbys = [] } =
     row.protection ?? {};
   const failover = {
-    protected: `protected${standbys.length === 0 ? '' : `; ready on ${firstOf(standbys)}`}`,
+    protected: `protected${row.protection?.survivesSite === true ? ', also against the loss of a site' : ''}${standbys.length === 0 ? '' : `; ready on ${firstOf(standbys)}`}`,
     preparing: 'preparing',
     unprotected: 'not protected against the loss of a host',
   }[verdict];
@@ -52,7 +53,9 @@ export function projectShow({ obstacles, ...row }: ProjectDetails, { style }: Vi
     ['hosts', row.hosts.join(', ')],
     ['failover', obstacles === null ? 'not checked' : failover],
   ] as const;
-  const hints = (obstacles ?? []).map(({ message, remedy }) => `${message} ${remedy}`);
+  const hints = [...(obstacles ?? []), ...toObstacles(row.protection?.limits ?? [])].map(
+    ({ message, remedy }) => `${message} ${remedy}`,
+  );
   return withHints(pairs(lines, style), hints, style);
 }
 

@@ -118,6 +118,7 @@ export function leaseRefusals(
 ): (host: PlanHost) => string | null {
   const view = new LeaseView(subject, scope.inputs, {
     ...emptyDynamics,
+    isCopyAssumed: true,
     lastHolder: scope.forecast === undefined ? hostOfLease(scope, subject) : null,
     holders: scope.world.node.leaseHolders(),
   });

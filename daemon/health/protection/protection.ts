@@ -15,8 +15,9 @@ import { leaseRefusals, serviceReasons, tieOf, tooFewHosts } from './configurati
 import { MemoryCheck } from './memory.ts';
 import { regularServiceReason } from './regular-services.ts';
 import { hostOfLease, nameOfLease, type Found, type Scope } from './scope.ts';
-import { preparing, quorumReason, standbysOf, type Standbys } from './standbys.ts';
+import { preparing, quorumReason, standbysOf, noRoom, type Standbys } from './standbys.ts';
 import { reasonKinds, type Protection, type ProtectionReason } from '../../answers/protection.ts';
+import { SiteLoss, type SiteReason } from './site-loss.ts';
 
 export interface ProtectionOptions {
   readonly project?: string;
@@ -107,6 +108,9 @@ function runsHere(scope: Scope, { leases, services }: Group): boolean {
 interface Judgment {
   readonly found: readonly (Found | null)[];
   readonly standbys: readonly string[];
+  /** Finds what would keep the project from surviving the loss of a site. Omitted unless there are several sites. */
+  readonly ofSites?: () => readonly SiteReason[];
+  readonly limits?: readonly Found[];
 }
 
 function judgeOf(scope: Scope): (group: Group) => Judgment {
@@ -138,6 +142,8 @@ function judgeOf(scope: Scope): (group: Group) => Judgment {
   const ofPlugins = asked.flatMap(({ value, hasFailed }) => (hasFailed ? [] : (value ?? [])));
   const about = (subject: string, found: Found | null): Found | null =>
     found === null ? null : { subject, ...found };
+  const sites = new SiteLoss(scope);
+  const isCommitted = scope.forecast === undefined;
   return ({ leases, services }) => ({
     found: [
       ...leases.flatMap((subject) =>
@@ -155,9 +161,24 @@ function judgeOf(scope: Scope): (group: Group) => Judgment {
       leases.length > 0 ? quorum : null,
       asked.some(({ hasFailed }) => hasFailed) ? unchecked : null,
     ],
-    standbys:
-      scope.forecast === undefined ? leases.flatMap((subject) => standbys(subject).ready) : [],
+    standbys: isCommitted ? leases.flatMap((subject) => standbys(subject).ready) : [],
+    limits: leases.flatMap((subject) => missingCopies(scope, subject) ?? []),
+    ...(sites.sites.length > 1 && {
+      ofSites: () => [
+        ...(leases.length > 0 ? sites.quorumReasons() : []),
+        ...leases.flatMap((subject) => sites.leaseReasons(subject, standbys(subject).ready)),
+        ...services.flatMap((one) =>
+          leaseNameOfService(one.id, inputs) === null ? sites.serviceReasons(one) : [],
+        ),
+        ...services.flatMap((one) => sites.balancerReasons(one)),
+      ],
+    }),
   });
+}
+
+function missingCopies({ inputs }: Scope, { id }: LeaseSubject): Found | null {
+  const isFull = inputs.replicaHosts?.[id]?.lacks === 'room';
+  return isFull ? { ...noRoom('cannot get all of its standbys'), kind: 'known' } : null;
 }
 
 const singleHost: Found = {
@@ -173,7 +194,8 @@ const unchecked: Found = {
   remedy: 'run `trellis findings`, and follow the finding `plugin-error`',
 };
 
-function verdictOf({ name, isStandalone }: Group, { found, standbys }: Judgment): Protection {
+function verdictOf({ name, isStandalone }: Group, judgment: Judgment): Protection {
+  const { found, standbys } = judgment;
   const all = found.flatMap((one): readonly ProtectionReason[] =>
     one === null ? [] : [{ kind: 'configured', subject: name, ...one }],
   );
@@ -181,12 +203,41 @@ function verdictOf({ name, isStandalone }: Group, { found, standbys }: Judgment)
     ...new Map(all.map((one) => [`${one.subject} ${one.text}`, one])).values(),
   ].toSorted((a, b) => reasonKinds.indexOf(a.kind) - reasonKinds.indexOf(b.kind));
   const [first] = reasons;
+  const state =
+    first === undefined ? 'protected' : first.kind === 'preparing' ? 'preparing' : 'unprotected';
   return {
     project: name,
     ...(isStandalone && { isStandalone }),
-    state:
-      first === undefined ? 'protected' : first.kind === 'preparing' ? 'preparing' : 'unprotected',
+    state,
     standbys: [...new Set(standbys)],
     reasons,
+    ...limitsOf(name, state, judgment),
+  };
+}
+
+/** What a project lacks beyond the loss of one host matters only once it survives that. */
+function limitsOf(
+  name: string,
+  state: Protection['state'],
+  { ofSites, limits = [] }: Judgment,
+): Pick<Protection, 'survivesSite' | 'fatalSites' | 'limits'> {
+  if (state === 'unprotected') return ofSites === undefined ? {} : { survivesSite: false };
+  // A standby that is still being prepared says nothing about the sites.
+  const ofLoss = (ofSites?.() ?? []).filter(
+    ({ code }) => state === 'protected' || code !== 'site-standby',
+  );
+  const all = [...limits, ...ofLoss].map(
+    ({ code, kind = 'configured', text, remedy }): ProtectionReason => ({
+      code,
+      kind,
+      subject: name,
+      text,
+      remedy,
+    }),
+  );
+  return {
+    ...(ofSites !== undefined && { survivesSite: state === 'protected' && ofLoss.length === 0 }),
+    ...(ofLoss.length > 0 && { fatalSites: [...new Set(ofLoss.map(({ site }) => site))] }),
+    ...(all.length > 0 && { limits: [...new Map(all.map((one) => [one.text, one])).values()] }),
   };
 }

@@ -18,6 +18,7 @@ import {
 } from '../services/lease-waits.ts';
 import { noOtherHost } from './configuration.ts';
 import type { Found } from './scope.ts';
+import type { ReplicaHosts } from '../../../crdt/replica-hosts.ts';
 
 export function quorumReason(world: LeaseWorld): Found | null {
   const { survives, voters } = quorumOf(world);
@@ -134,9 +135,27 @@ function reasonOf(
     ({ place, reasons }) => place !== null || reasons.some(({ code }) => code !== 'unfit'),
   );
   if (rows.length > 0) return refusal(world, subject, rows, host);
-  return all.some((row) => lacksReplica(world, subject, row.host))
+  const { lacks } = replicaHostsOf(world, subject.storage) ?? {};
+  if (lacks === 'room') return noRoom('has no standby');
+  return lacks === 'turn' || all.some((row) => lacksReplica(world, subject, row.host))
     ? preparing('is waiting for its first copy')
     : noOtherHost(host, formatRefusals(all));
+}
+
+export function replicaHostsOf(
+  { node, view }: LeaseWorld,
+  storage: string | null,
+): ReplicaHosts | undefined {
+  return node.committedPlan()?.inputs.replicaHosts?.[view.storage.get(storage ?? '')?.id ?? ''];
+}
+
+export function noRoom(effect: string): Found {
+  return {
+    code: 'no-room',
+    kind: 'lost',
+    text: `${effect} because no other host has the disk space for a copy`,
+    remedy: 'free up disk space, or add a host with `trellis invite`',
+  };
 }
 
 /** Until a standby has heard of the primary's first version, it does not report that its replica is missing. */

@@ -20,6 +20,7 @@ import {
   type HostReplica,
 } from '../state/storage-copies.ts';
 import type { AwaitedFiles } from './conditions.ts';
+import { mayHaveFiles } from '../../../crdt/replica-hosts.ts';
 
 /**
  * Returns the data that a service is waiting for, or null if there is none. `home` is the instance's planned host,
@@ -103,7 +104,11 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
     return null;
   if (usable[0] !== undefined) return { ...found, host: usable[0].name, absence: 'ineligible' };
   const silent = members.filter(
-    ({ id, roles }) => roles.includes(storage.role) && !barred.has(id) && !reports(id),
+    ({ id, roles }) =>
+      roles.includes(storage.role) &&
+      mayHaveFiles(node.committedPlan()?.inputs, storage.id, id) &&
+      !barred.has(id) &&
+      !reports(id),
   );
   const dead =
     current[0] ??
@@ -136,7 +141,7 @@ function barredHosts(
   const subject = inputs && leaseSubjects(inputs).get(storageLease(node.env, id));
   if (inputs === undefined || subject === undefined)
     return { barred: new Set(), confinement: null };
-  const view = new LeaseView(subject, inputs, emptyDynamics);
+  const view = new LeaseView(subject, inputs, { ...emptyDynamics, isCopyAssumed: true });
   const refusals = inputs.hosts.flatMap((host) => {
     const refusal = host.roles.includes(role) ? view.refusal(host) : null;
     return refusal?.isLasting === true

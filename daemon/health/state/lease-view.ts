@@ -24,6 +24,7 @@ import { leaseFactsByOwner } from '../../exclusive/reported-leases.ts';
 import type { LeaseFact } from '../../exclusive/facts.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { isHome } from '../../member/self.ts';
+import { isReplicaHost } from '../../../crdt/replica-hosts.ts';
 
 export interface LeaseSubject {
   readonly name: LeaseName;
@@ -183,9 +184,11 @@ export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): rea
     .map((host) => host.id);
 }
 
-/** Returns the hosts that have the role that a lease requires but are not eligible to hold it, with the reason for each. */
+/** Returns the hosts that have a lease's role and a copy of its storage but may not hold it, with the reason for each. */
 export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly PassedOver[] {
   const { role } = subject;
+  const inputs = world.node.committedPlan()?.inputs;
+  const storage = world.view.storage.get(subject.storage ?? '')?.id ?? '';
   const computed = candidatesIn(world)(subject);
   const known = statusOfLease(world, subject.name)?.candidates ?? [];
   // The guard process's list of eligible hosts also omits hosts for temporary reasons, such as a stale replica or a
@@ -194,8 +197,17 @@ export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly
     .filter((host) => !known.includes(host))
     .map((host) => ({ host, name: hostName(world, host), reason: 'is not currently eligible' }));
   return [...(computed?.passedOver ?? []), ...dropped].filter(
-    ({ host }) => role !== null && world.hosts.get(host)?.roles.includes(role) === true,
+    ({ host }) =>
+      role !== null &&
+      world.hosts.get(host)?.roles.includes(role) === true &&
+      isReplicaHost(inputs, storage, host),
   );
+}
+
+/** Whether a host has just become a candidate, as after `host undrain`, and the guard process does not list it yet. */
+export function isNewCandidate(world: LeaseWorld, subject: LeaseSubject, host: HostId): boolean {
+  const isComputed = candidatesIn(world)(subject)?.hosts.includes(host) === true;
+  return isComputed && !candidatesOfLease(world, subject).includes(host);
 }
 
 /**

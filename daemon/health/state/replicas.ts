@@ -10,6 +10,7 @@ import { leaseSubjects } from '../../plan/leases/leases.ts';
 import { holderOfStorage, type LeaseWorld } from './lease-view.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
+import { isReplicaHost } from '../../../crdt/replica-hosts.ts';
 
 export interface HostReport {
   readonly host: HostView;
@@ -27,12 +28,34 @@ export function storageNotFound(name: string): ClusterError {
   return new ClusterError('NOT_FOUND', { kind: 'storage', name, list: 'trellis storage ls' });
 }
 
-export function reportsOn(node: NodeApi, { id, role }: Storage): readonly HostReport[] {
+/** Whether a host has the storage's role, and is its primary or one of its standbys according to the plan. */
+export function keepsCopy(
+  node: NodeApi,
+  { id, role }: Pick<Storage, 'id' | 'role'>,
+  host: HostView,
+): boolean {
+  return host.roles.includes(role) && isReplicaHost(node.committedPlan()?.inputs, id, host.id);
+}
+
+/** Returns the reports of the hosts that should have a copy, and of any others that still manage one. */
+export function reportsOn(node: NodeApi, storage: Storage): readonly HostReport[] {
   return envMembers(node).flatMap((host) => {
     const fact = storageFactOf(node, host);
-    const row = fact?.storage.find((one) => one.id === id);
-    return row !== undefined || host.roles.includes(role) ? [{ host, fact, row }] : [];
+    const row = fact?.storage.find((one) => one.id === storage.id);
+    return keepsCopy(node, storage, host) || isInvolved(node, host, row)
+      ? [{ host, fact, row }]
+      : [];
   });
+}
+
+/** False for a host that only looks for the files of a new storage, and has none. */
+function isInvolved(node: NodeApi, host: HostView, row: StorageFactRow | undefined): boolean {
+  if (row === undefined) return false;
+  return (
+    row.state !== 'absent' ||
+    row.hasFiles === true ||
+    isReplicaHost(node.committedPlan()?.inputs, row.id, host.id)
+  );
 }
 
 /**
@@ -57,10 +80,13 @@ export function placementOf(
   return (planned && leaseSubjects(planned).get(lease)?.placement) ?? placement;
 }
 
-/** Whether a host has the storage's role, and neither a drain nor a pin keeps the storage off it. */
+/** Whether a host keeps a copy of the storage, and neither a drain nor a pin keeps the storage off it. */
 export function mayRunStorage(node: NodeApi, storage: Storage, host: HostView): boolean {
-  const hasRole = host.roles.includes(storage.role);
-  return hasRole && !host.isDrained && !isPinnedAway(placementOf(node, storage), host.name);
+  return (
+    keepsCopy(node, storage, host) &&
+    !host.isDrained &&
+    !isPinnedAway(placementOf(node, storage), host.name)
+  );
 }
 
 /** Returns the replication method in use, or null if the storage has never been active. */

@@ -12,6 +12,7 @@ import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { copySetOf } from '../../exclusive/copy-sets.ts';
 import { isoTime } from '../../base/format-time.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { mayHaveFiles } from '../../../crdt/replica-hosts.ts';
 
 export interface HostReplica {
   readonly host: HostId;
@@ -63,6 +64,7 @@ export function takeoverWarnings(
     if (storage.driver !== 'sync') return [];
     const lost = envMembers(node)
       .filter((host) => isDead(host.id) && mayHaveHadRole(node, host, storage.role))
+      .filter((host) => mayHaveFiles(node.committedPlan()?.inputs, storage.id, host.id))
       .map(({ name }) => name);
     const best = replicasOf(node, storage).find(({ host, hasFiles }) => hasFiles && !isDead(host));
     if (lost.length === 0 || best === undefined) return [];

@@ -3,7 +3,7 @@
  * the same result regardless of list order, and repeating it changes nothing.
  *
  * Existing voters are kept, because every change temporarily lowers fault tolerance. A voter is replaced only if it has
- * left or has been dead for ten minutes, and a live host can take over. The number of voters is odd, because four
+ * left or has been dead for ten minutes, or if that ends the majority of one site. The number of voters is odd, because four
  * tolerate no more failures than three. A two-host environment keeps its single voter until an operator decides
  * otherwise, because both options have drawbacks (`daemon/docs/internals/leases.md`).
  */
@@ -19,7 +19,7 @@ export interface VoterHost {
   readonly host: HostId;
   /** How long the host has been dead, in milliseconds, or null if it is alive. */
   readonly deadForMs: number | null;
-  /** The location that an operator assigned to the host, such as a room or data center. Empty if not set. */
+  /** The host's site; see `crdt/failure-domains.ts`. Hosts without one count as one more site. */
   readonly location: string;
   readonly isWitness: boolean;
   /** The number of service and storage leases that the host holds. */
@@ -124,16 +124,32 @@ function withoutStateLossVoter(
 
 function selectAutomatically(members: readonly VoterHost[], current: readonly HostId[]): HostId[] {
   const able = members.filter(({ isNever, isMute }) => !isNever && !isMute);
-  const count = voterCount(able.length);
   const isVoter = ({ host }: VoterHost) => current.includes(host);
   const kept = able.filter((host) => isVoter(host) && !isLost(host));
   const fresh = able.filter((host) => !isVoter(host) && host.deadForMs === null);
-  const picked = pick([], count === 1 ? busiest(kept) : kept, count);
-  const withFresh = pick(picked, fresh, count);
+  const size = sizeOf([...kept, ...fresh], voterCount(able.length));
+  const picked = pick([], size.count === 1 ? busiest(kept) : kept, size);
+  const withFresh = pick(picked, fresh, size);
   // Keep dead voters if no host can replace them, because they may come back and vote again.
   const gone = able.filter((host) => isVoter(host) && isLost(host));
-  const all = pick(withFresh, gone, count).map(({ host }) => host);
+  const all = pick(withFresh, gone, size).map(({ host }) => host);
   return all.length % 2 === 1 ? all : all.slice(0, -1);
+}
+
+interface Size {
+  readonly count: number;
+  readonly perSiteMax: number;
+}
+
+/** Returns the most voters, up to `usual`, of which no site needs a majority. With fewer than three sites, one must have it. */
+function sizeOf(hosts: readonly VoterHost[], usual: number): Size {
+  const sites = [...Map.groupBy(hosts, ({ location }) => location).values()];
+  for (let count = usual; count >= 3; count -= 2) {
+    const perSiteMax = count - majorityOf(count);
+    const seats = sites.reduce((sum, { length }) => sum + Math.min(length, perSiteMax), 0);
+    if (seats >= count) return { count, perSiteMax };
+  }
+  return { count: usual, perSiteMax: usual };
 }
 
 /** A sole voter should be the host that runs the services, or a failure of either host would stop them. */
@@ -151,15 +167,16 @@ function isLost(host: VoterHost): boolean {
 function pick(
   picked: readonly VoterHost[],
   from: readonly VoterHost[],
-  count: number,
+  { count, perSiteMax }: Size,
 ): readonly VoterHost[] {
   const all = [...picked];
   const left = [...from];
   while (all.length < count && left.length > 0) {
     const places = new Set(all.map(({ location }) => location));
     left.sort((a, b) => compareHosts(a, b, places, count));
-    const best = left.shift();
-    if (best !== undefined) all.push(best);
+    const best = left.shift()!;
+    if (all.filter(({ location }) => location === best.location).length < perSiteMax)
+      all.push(best);
   }
   return all;
 }

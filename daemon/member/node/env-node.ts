@@ -18,6 +18,7 @@ import { approvalState } from '../../replication/plans/approvals.ts';
 import type { Replica } from '../../replication/replica.ts';
 import { spreadOf } from '../../replication/replication-progress.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { replicaReportsOf } from '../../exclusive/replica-reports.ts';
 
 export interface NodeParts {
   readonly replica: Replica;
@@ -130,6 +131,7 @@ export abstract class EnvNode {
       factsOf: (topic) => this.facts(topic),
       factOf: (topic, owner) => this.fact(topic, owner),
       filesOf: (storage, members) => storageFilesOf(this, storage, members),
+      replicaReports: (members) => replicaReportsOf(this, members),
       isDataKnown: (members) => isDataKnown(this, members),
       leases: this.leases,
     } satisfies Partial<PlanningOptions>;

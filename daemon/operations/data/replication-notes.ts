@@ -6,10 +6,11 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ApplyNotes, ReplicationNote } from '../../answers/apply.ts';
 import { methodIn, reportsOn, snapshotProblems } from '../../health/state/replicas.ts';
-import { freeAt, inventoryTopic, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
+import { freeAt, inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { formatBytes } from '../../base/sizes.ts';
 import type { PlanAnswer } from '../../answers/edit.ts';
+import { poolFreeBytes, usableBytesOf } from '../../exclusive/replica-space.ts';
 
 export function replicationNotes(
   node: NodeApi,
@@ -56,9 +57,6 @@ function replicationNote(node: NodeApi, storage: Storage): ReplicationNote {
   return { storage: name, method, isNew: used === null, reason };
 }
 
-/** These constants must match `plugins/storage/host/disk-space.ts` and `plugins/storage/host/btrfs/pool.ts`. */
-const floorShare = 0.05;
-const floorBytesMax = 1 << 30;
 const poolBytesMin = 512 << 20;
 const changesShare = 0.25;
 
@@ -96,21 +94,9 @@ export function spaceShortages(
         : poolBytes === null
           ? Math.max(poolBytesMin, withChanges)
           : withChanges - poolBytes;
-    const floorBytes = Math.min(floorBytesMax, disk.totalBytes * floorShare);
-    const usableBytes = Math.max(0, disk.freeBytes - floorBytes);
+    const usableBytes = usableBytesOf(disk);
     if (usableBytes > neededBytes) return [];
     const warning = `${host.name} does not have enough space to replicate ${storage.name}: ${method === 'rsync' ? 'rsync needs up to' : 'snapshots need'} ${formatBytes(neededBytes)} more in ${disk.mount}, but only ${formatBytes(usableBytes)} is available; free up space there`;
     return { host: host.id, warning };
   });
-}
-
-/**
- * Returns the free space in Trellis's btrfs image file on the file system mounted at `mount`, or null if the host
- * reports no such file.
- */
-function poolFreeBytes(inventory: InventoryFact | undefined, mount: string): number | null {
-  const isDefault = freeAt(inventory, '/var/lib')?.mount === mount;
-  const path = `${isDefault ? '/var/lib/' : `${mount.replace(/\/$/, '')}/.`}trellis-pool/mnt`;
-  const pool = freeAt(inventory, path);
-  return pool?.mount === path ? pool.freeBytes : null;
 }

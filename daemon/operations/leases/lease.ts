@@ -40,6 +40,7 @@ import {
   candidatesOfLease,
   holderOf,
   hostName,
+  isNewCandidate,
   type LeaseSubject,
   type LeaseWorld,
 } from '../../health/state/lease-view.ts';
@@ -54,6 +55,7 @@ import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { reportStep } from '../progress.ts';
 import { waitAtMost } from '../until.ts';
 import type { HostView } from '../../../crdt/model.ts';
+import { copyForMove, makeCopy, type CopyForMove } from './copy-for-move.ts';
 
 export const leaseOperations: readonly Operation[] = [
   handle(commands['lease ls'], (context, given) => list(leaseWorld(context, given))),
@@ -110,8 +112,9 @@ async function switchOver(
   context: OperationContext,
   given: LeaseParams<'lease switch'>,
 ): Promise<MoveAnswer> {
+  const subject = findLease(leaseWorld(context, given), given.name);
+  if (given.to !== undefined) await waitUntilListed(context, subject, given.to);
   const asked = leaseWorld(context, given);
-  const subject = findLease(asked, given.name);
   if (given.here && given.lost !== undefined)
     return await promoteLocalReplica(context, subject, { lost: given.lost, dryRun: given.dryRun });
   // Check whether lost data must be recovered from a replica, unless the call was forwarded: this host then has no
@@ -125,7 +128,10 @@ async function switchOver(
     }
     if (found !== null) return await rescue(context, subject, found, () => release(context, given));
   }
-  if (given.dryRun) return switchPlan(asked, subject, given.to);
+  const isNamed = !given.here && given.to !== undefined && !isFrozen(asked, subject);
+  const copy = isNamed ? copyForMove(asked, subject, findHost(asked.node, given.to!)) : null;
+  if (given.dryRun) return switchPlan(asked, subject, given.to, copy);
+  if (copy !== null) await makeCopy(context, subject, copy, given.timeoutMs);
   const to = given.to === undefined ? {} : { to: given.to };
   const forward = callOf('lease/switch', { ...to, name: subject.name, here: true });
   return onHolder(context, { ...given, forward }, subject, async (world, holder) => {
@@ -150,6 +156,18 @@ async function switchOver(
       tookMs: Math.round(context.clock.monotonicMs() - startedMs),
     });
   });
+}
+
+const listedWaitMsMax = 3_000;
+
+async function waitUntilListed(
+  context: OperationContext,
+  subject: LeaseSubject,
+  to: string,
+): Promise<void> {
+  const { id } = findHost(nodeOf(context), to);
+  const isListed = (): true | null => !isNewCandidate(leaseWorld(context, {}), subject, id) || null;
+  if (isListed() === null) await waitAtMost(context, listedWaitMsMax, isListed);
 }
 
 /** Rejects a lease handover that the guard process would also reject, in order to give a more helpful error message. */
@@ -193,7 +211,12 @@ function mayBeOutdated({ place, reasons }: CandidateRow): boolean {
   return reasons.every(({ code }) => code === 'guard-down' || code === 'unfit');
 }
 
-function switchPlan(world: LeaseWorld, subject: LeaseSubject, to: string | undefined): MoveAnswer {
+function switchPlan(
+  world: LeaseWorld,
+  subject: LeaseSubject,
+  to: string | undefined,
+  copy: CopyForMove | null,
+): MoveAnswer {
   const target = to === undefined ? null : findHost(world.node, to);
   const rows = candidateRows(world, subject);
   const where =
@@ -201,8 +224,11 @@ function switchPlan(world: LeaseWorld, subject: LeaseSubject, to: string | undef
   return planned(world, subject, (from) => {
     // The lease is already on the requested host, so nothing would stop and there is nothing to confirm.
     if (from === target?.name) return [];
-    assertCanSwitch(world, subject, target);
-    return [`gracefully stop ${formatWorkload(subject)} on ${from} and start it on ${where}`];
+    if (copy === null) assertCanSwitch(world, subject, target);
+    return [
+      ...(copy === null ? [] : [copy.line]),
+      `gracefully stop ${formatWorkload(subject)} on ${from} and start it on ${where}`,
+    ];
   });
 }
 

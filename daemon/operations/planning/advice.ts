@@ -29,6 +29,7 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { reportStep } from '../progress.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import { propose, makePlan, type Proposal } from '../../health/plans/proposal.ts';
+import { adviceToLimitCopies } from '../../plan/replicas/advice.ts';
 
 /** The maximum number of hosts or constraints to evaluate for one kind of recommendation. */
 const triedMax = 4;
@@ -83,6 +84,7 @@ async function advise(context: OperationContext, node: NodeApi): Promise<AdviceA
     await yieldToEventLoop();
   };
   await add(adviceToSpread(node));
+  await add(adviceToLimitCopies(now.inputs, node.envView().needs));
   if (now.plan.unplaceable.length === 0 && overcommittedHosts(now).length === 0) {
     const hosts = emptiestHosts(now);
     for (const [index, host] of hosts.entries()) {

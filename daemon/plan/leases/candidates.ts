@@ -28,6 +28,7 @@ import {
 import { pairWeight } from '../../../crdt/hash32.ts';
 import { hasInventory } from '../placement/eligibility.ts';
 import { reservedBy, usableMemory } from '../placement/capacity.ts';
+import { mayHaveFiles } from '../../../crdt/replica-hosts.ts';
 
 export interface Candidates {
   /** The candidate hosts, best first. */
@@ -147,7 +148,8 @@ export function mayHold(
  * date. If the plan chooses the storage's initial host, port conflicts are also ignored, since they may be temporary.
  */
 export function mightHold(subject: LeaseSubject, inputs: PlanInputs, host: HostId): boolean {
-  const view = new LeaseView(subject, inputs, emptyDynamics);
+  if (!mayHaveFiles(inputs, subject.id, host)) return false;
+  const view = new LeaseView(subject, inputs, { ...emptyDynamics, isCopyAssumed: true });
   const found = view.hostOf(host);
   if (found === null) return false;
   return plansInitialHost(subject, inputs)

@@ -25,6 +25,7 @@ import { initialHostOf, leaseNameOfService, type LeaseSubject } from './leases.t
 import { reservedBy, usableMemory } from '../placement/capacity.ts';
 import { soleVoterOf } from './sole-voter.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { isReplicaHost } from '../../../crdt/replica-hosts.ts';
 
 interface Refusal {
   readonly reason: string;
@@ -81,7 +82,7 @@ export class LeaseView {
 
   /** Returns why the host may not acquire the lease, or null if it may. */
   refusal(host: PlanHost): Refusal | null {
-    const lasting = this.#permanentReason(host);
+    const lasting = this.#permanentReason(host) ?? this.#noCopyReason(host);
     if (lasting !== null) return { reason: lasting, isLasting: true };
     const passing = this.#temporaryReason(host);
     return passing === null ? null : { reason: passing, isLasting: false };
@@ -98,6 +99,13 @@ export class LeaseView {
     if (this.#boundTo !== null && this.#boundTo.id !== host.id)
       return `is not ${this.#boundTo.name}, to which the service is tied (relocatable: no)`;
     return null;
+  }
+
+  /** A holder has the data, even if it took over just before a plan removed its copy. */
+  #noCopyReason({ id }: PlanHost): string | null {
+    const { lastHolder, isCopyAssumed } = this.dynamic;
+    const hasCopy = id === lastHolder || isReplicaHost(this.#inputs, this.subject.id, id);
+    return hasCopy || isCopyAssumed === true ? null : 'is not one of its standbys';
   }
 
   /** Explains why the host would be too small even if it were empty. */

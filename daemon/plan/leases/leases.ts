@@ -269,6 +269,8 @@ export interface CandidateDynamics {
   readonly holders?: ReadonlyMap<LeaseName, Holder>;
   /** Hosts that an operator has frozen: they acquire no leases automatically but keep the leases they hold. */
   readonly frozen: ReadonlySet<HostId>;
+  /** Set to judge a host as if it had a copy of the storage, which the planner can arrange. */
+  readonly isCopyAssumed?: true;
 }
 
 /** Empty runtime state, used when computing a plan. */

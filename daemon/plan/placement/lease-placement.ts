@@ -14,6 +14,7 @@ import { fitsIn, describeShortfall } from './measure.ts';
 import type { OpenSlot } from './order.ts';
 import { reasonsMax, type PlanOutcome } from './plan-outcome.ts';
 import type { Load } from './host-list.ts';
+import { isReplicaHost } from '../../../crdt/replica-hosts.ts';
 
 /** The slot (instance number) of an exclusive service, which has only one instance. */
 const exclusiveSlot = '0';
@@ -77,7 +78,8 @@ export class LeasePlacer {
 
   #candidatesOf(subject: LeaseSubject, lastHolder: HostId | null): Candidates {
     const files = this.#hosts.files.under(subject);
-    return candidatesFor(subject, this.#hosts.inputs, { ...emptyDynamics, files, lastHolder });
+    const dynamics = { ...emptyDynamics, files, lastHolder, isCopyAssumed: true } as const;
+    return candidatesFor(subject, this.#hosts.inputs, dynamics);
   }
 
   /**
@@ -133,8 +135,11 @@ export class LeasePlacer {
    */
   #best(subject: LeaseSubject, from: HostId | null): Load | null {
     const { hosts, leaving } = this.#candidatesOf(subject, from);
+    const lacksCopy = (host: HostId): number =>
+      Number(!isReplicaHost(this.#hosts.inputs, subject.id, host));
     const alive = hosts
       .filter((host) => host !== leaving?.host)
+      .toSorted((a, b) => lacksCopy(a) - lacksCopy(b))
       .flatMap((host) => this.#hosts.get(host) ?? [])
       .filter((load) => load.host.isAlive && this.#clash(subject, load) === null);
     const need = this.#hosts.measure.needOf(subject.services);

@@ -49,6 +49,7 @@ import type {
 } from '../../../plugins/api.ts';
 import { placeholderOf } from '../../../crdt/files/secrets.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { isReplicaHost, mayHaveFiles } from '../../../crdt/replica-hosts.ts';
 
 const numbersOf = memoized(({ numbers }: PlanInputs) => new Map(numbers));
 
@@ -83,6 +84,7 @@ export function renderView(given: RenderInput): DesiredView {
     keep: [...input.keep, ...unsupported],
     ...(leaving.length > 0 && { leaving }),
     ...(input.storage.length === 0 ? {} : { storage: renderStorage(input) }),
+    ...storageElsewhere(input),
     ...hostFiles(input),
     routes,
   };
@@ -141,18 +143,29 @@ function activeOnly(input: RenderInput): (instance: LiveInstance) => boolean {
   return ({ service, host }) => !holders.has(service) || holders.get(service) === host;
 }
 
+function storageElsewhere({ inputs, self }: RenderInput): Pick<DesiredView, 'storageElsewhere'> {
+  const { roles = [] } = inputs.hosts.find(({ id }) => id === self.id) ?? {};
+  const ids = (inputs.storage ?? []).flatMap(({ id, role }) =>
+    roles.includes(role) && !mayHaveFiles(inputs, id, self.id) ? id : [],
+  );
+  return ids.length === 0 ? {} : { storageElsewhere: ids };
+}
+
 function renderStorage(input: RenderInput): readonly DesiredStorage[] {
   return input.storage
     .toSorted((a, b) => compareText(a.name, b.name))
     .map(({ id, name, driver, path, isExclusive, role, begin, dataDisk, ...more }) => {
       const hosts = input.inputs.hosts
-        .filter((host) => host.roles.includes(role))
+        .filter((host) => host.roles.includes(role) && isReplicaHost(input.inputs, id, host.id))
         .map((host) => host.id)
         .toSorted(compareText);
       const lease = isExclusive ? leaseNameOf(input.env, { kind: 'storage', id }) : null;
       const reported = lease === null ? undefined : input.holders.get(lease);
       const holder = lease === null ? null : placeOf(lease, input);
-      const reach = holder === null || holder === input.self.id ? null : input.reach(holder);
+      // A host that only looks for the files of a new storage copies nothing.
+      const isFollowing =
+        holder !== input.self.id && isReplicaHost(input.inputs, id, input.self.id);
+      const reach = holder !== null && isFollowing ? input.reach(holder) : null;
       const active =
         reach === null || reported === undefined || reported.host !== holder
           ? null

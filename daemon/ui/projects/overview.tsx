@@ -6,7 +6,7 @@ import { findingColumns, FindingRow } from '../views/finding-row.tsx';
 import { usePolled } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';
 import { listed } from '../../../crdt/listed.ts';
-import type { Protection } from '../../answers/protection.ts';
+import { toObstacles, type Protection } from '../../answers/protection.ts';
 import { Problem, Badge, Paragraphs } from '../parts/status.tsx';
 
 export function ProjectOverview(summary: Summary) {
@@ -40,8 +40,12 @@ const verdicts = {
   unprotected: { tone: 'warn', label: 'Not protected' },
 } as const;
 
+const lessProtected = { tone: 'warn', label: 'Less protected' } as const;
+
 export function ProtectionBadge({ protection }: { readonly protection: Protection | undefined }) {
-  return protection === undefined ? null : <Badge {...verdicts[protection.state]} />;
+  if (protection === undefined) return null;
+  const isLimited = protection.state === 'protected' && protection.limits !== undefined;
+  return <Badge {...(isLimited ? lessProtected : verdicts[protection.state])} />;
 }
 
 export function Failover({ name, findings }: Summary) {
@@ -57,12 +61,14 @@ export function Failover({ name, findings }: Summary) {
   return (
     <Card title="Failover" class="about" beside={<ProtectionBadge protection={protection} />}>
       <Paragraphs
-        texts={(obstacles ?? []).map(({ message, remedy }) => `${message} ${remedy}`)}
+        texts={[...(obstacles ?? []), ...toObstacles(protection.limits ?? [])].map(
+          ({ message, remedy }) => `${message} ${remedy}`,
+        )}
         hasCode
       />
       {state === 'protected' && (
         <p class="muted">
-          Survives the loss of a host
+          Survives the loss of a host{protection.survivesSite === true && ' or a site'}
           {standbys.length > 0 && `, with a standby on ${listed(standbys)}`}. The latest writes, and
           files outside volumes, can be lost.
         </p>

@@ -13,6 +13,7 @@ import { automationSecret } from '../../tokens/service.ts';
 import { repositoryPasswords } from './repository-passwords.ts';
 import { envDoc, type NodeApi } from '../../../daemon/node-api.ts';
 import { findHost } from '../../../daemon/operations/find-host.ts';
+import { secretsOfRoles } from '../../../daemon/plan/files/host-secrets.ts';
 
 export interface ExposedSecret extends Secret {
   /** Whether it is the password of a present or removed backup repository, which must not simply be replaced. */
@@ -34,7 +35,10 @@ function readableBy(context: OperationContext, { id }: HostView): readonly Expos
     hostStatuses(node).some(
       ({ host, isVault, stored }) => host.id === id && (isVault || stored > 0),
     );
-  const names = new Set(secretsFor(node, id).map(({ name }) => name));
+  const inputs = node.committedPlan()?.inputs;
+  // The host may have been a standby of any project of its roles.
+  const earlier = inputs === undefined ? [] : secretsOfRoles(inputs, id);
+  const names = new Set([...secretsFor(node, id), ...earlier].map(({ name }) => name));
   return withValues(node).filter(({ name }) => hasVault || names.has(name));
 }
 

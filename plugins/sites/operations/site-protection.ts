@@ -1,5 +1,5 @@
 /** Finds the sites that the loss of one host would leave without a working load balancer. */
-import type { PlanInputs } from '../../../crdt/plan.ts';
+import type { PlanInputs, PlanHost } from '../../../crdt/plan.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import { balancersOf, resolveSites } from '../schema/resolve.ts';
 import { balancerReports, onHost } from './site-rows.ts';
@@ -43,4 +43,29 @@ export function siteProtection(node: NodeApi, inputs: PlanInputs): Reasons {
           },
         ];
   });
+}
+
+/** Lists the sites of a service, each with the load balancers that are not known to be broken. */
+export function balancersOfService(
+  node: NodeApi,
+  inputs: PlanInputs,
+  service: string,
+): readonly {
+  readonly domain: string;
+  readonly role: string;
+  readonly working: readonly PlanHost[];
+}[] {
+  if (inputs.sites?.some((site) => site.service === service) !== true) return [];
+  const reports = balancerReports(node);
+  return resolveSites(inputs)
+    .filter(({ site }) => site.service === service)
+    .map((one) => {
+      const working = balancersOf(one, inputs.hosts).filter(({ id }) => {
+        const report = reports.get(id);
+        return (
+          report !== undefined && !['balancer', 'daemon'].includes(onHost(one, report).cause ?? '')
+        );
+      });
+      return { domain: one.site.name, role: one.role, working };
+    });
 }

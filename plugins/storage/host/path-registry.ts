@@ -58,6 +58,8 @@ const dayMs = 86_400_000;
 const spareMs = dayMs;
 /** How long a leftover replica is kept before it is quarantined, if no other host confirms that it has the data. */
 const lastReplicaMs = 7 * dayMs;
+/** How long the replica of a standby that was replaced is kept. A competing plan may still list this host. */
+const replacedMs = 600_000;
 const askAgainMs = 3_600_000;
 
 export class PathRegistry {
@@ -134,18 +136,24 @@ export class PathRegistry {
 
   /**
    * Cleans up leftover replicas that are due: deletes those whose data other hosts have, and quarantines any that may
-   * be the last.
+   * be the last. `elsewhere` has the IDs of the storage whose copies the plan puts on other hosts.
    */
-  async clear(nowMs: number, askOthers: StoragePorts['askOthers']): Promise<void> {
+  async clear(
+    nowMs: number,
+    askOthers: StoragePorts['askOthers'],
+    elsewhere: readonly string[] = [],
+  ): Promise<void> {
     for (const place of this.#all) {
-      if (place.dueMs === null || place.dueMs > nowMs) continue;
+      if (place.dueMs === null) continue;
+      const leftMs = place.dueMs - spareMs;
+      if (nowMs < leftMs + (elsewhere.includes(place.id) ? replacedMs : spareMs)) continue;
       const layout = new Layout(place.path, place.id);
       if (!(await layout.isSpare())) continue;
       if (Math.abs(nowMs - (this.#askedMs.get(place.path) ?? -Infinity)) < askAgainMs) continue;
       this.#askedMs.set(place.path, nowMs);
       const hasReplica = (await Layout.find(place.path, place.id))?.role === 'copy';
       const isSpare = await isReplicaElsewhere(place, askOthers);
-      if (hasReplica && !isSpare && nowMs < place.dueMs - spareMs + lastReplicaMs) continue;
+      if (hasReplica && !isSpare && nowMs < leftMs + lastReplicaMs) continue;
       await layout.purge({ isSpare });
       // Keep the record for as long as there is quarantined data.
       if ((await layout.quarantined.list()).length > 0) continue;

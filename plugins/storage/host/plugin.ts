@@ -154,7 +154,7 @@ class Storage implements RunningStorage {
       this.#reconciled.resolve();
     });
     // Clean up after the reconcile has resolved, so that starting services do not wait for a large deletion.
-    await this.#paths.clear();
+    await this.#paths.clear(view.storageElsewhere);
     return outcome;
   }
 

@@ -294,9 +294,13 @@ export class StoragePaths {
 
   // ---- Leftover data ----
 
-  async clear(): Promise<void> {
+  async clear(elsewhere: readonly string[] | undefined): Promise<void> {
     try {
-      await this.registry.clear(this.#context.clock.wallMs(), () => this.#ports.askOthers());
+      await this.registry.clear(
+        this.#context.clock.wallMs(),
+        () => this.#ports.askOthers(),
+        elsewhere,
+      );
       await this.scanQuarantine();
     } catch (error) {
       this.#context.log.warn('storage.not-cleared', { reason: String(error) });

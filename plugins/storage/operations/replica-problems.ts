@@ -14,6 +14,7 @@ import {
   mayRunStorage,
   placementOf,
   reportsOn,
+  keepsCopy,
   type HostReport,
 } from '../../../daemon/health/state/replicas.ts';
 
@@ -122,10 +123,10 @@ export function storageProgress(node: NodeApi): readonly BackgroundWork[] {
 export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
   const copied = [...node.envView().storage.values()].filter(({ driver }) => driver === 'sync');
   return copied.flatMap((storage) => {
-    const { name, role } = storage;
+    const { name } = storage;
     const placement = placementOf(node, storage);
     const rows = reportsOn(node, storage).filter(
-      ({ host, row }) => host.roles.includes(role) || row?.state === 'active',
+      ({ host, row }) => keepsCopy(node, storage, host) || row?.state === 'active',
     );
     const active = rows
       .toSorted((a, b) => (b.row?.epoch ?? 0) - (a.row?.epoch ?? 0))

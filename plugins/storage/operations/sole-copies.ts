@@ -22,6 +22,7 @@ import { withCopySets } from '../../../daemon/exclusive/copy-sets.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
 import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
 import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
+import { mayHaveFiles } from '../../../crdt/replica-hosts.ts';
 
 interface Evidence {
   readonly survey: CopySurvey;
@@ -46,9 +47,9 @@ export async function soleStorageCopies(
     ({ id, role, driver, isShared }) =>
       driver !== 'iscsi' &&
       isShared !== true &&
-      (value === null
-        ? mayHaveHadRole(survey.node, host, role)
-        : host.roles.includes(role) || own.storage.some((row) => row.id === id)),
+      (own.storage.some((row) => row.id === id) ||
+        (mayHaveFiles(survey.node.committedPlan()?.inputs, id, host.id) &&
+          (value === null ? mayHaveHadRole(survey.node, host, role) : host.roles.includes(role)))),
   );
   const needsOthers = storage.length > 0 || own.left !== undefined || own.replicas !== undefined;
   const [containers, statuses] = needsOthers

@@ -160,14 +160,13 @@ function removedStorageRow(world: LeaseWorld, path: string): StorageRow {
   };
 }
 
-/** Builds the rows of the hosts that report on a storage, have its role, or have quarantined some of its data. */
+/** Builds the rows of the hosts that report on a storage, should have a copy, or have quarantined some of its data. */
 function involvedHostRows(world: LeaseWorld, storage: Storage): readonly StorageCopyRow[] {
+  const reporting = new Set(reportsOn(world.node, storage).map(({ host }) => host.id));
   return sortedHosts(world).flatMap((host) => {
     const row = hostRow(world.node, host, storage.id);
     const asides = quarantineRows(world.node, host, (data) => data.storage === storage.id);
-    const isInvolved =
-      row.state !== 'unknown' || host.roles.includes(storage.role) || asides.length > 0;
-    return isInvolved ? [{ ...row, asides }] : [];
+    return reporting.has(host.id) || asides.length > 0 ? [{ ...row, asides }] : [];
   });
 }
 

@@ -100,9 +100,16 @@ describe('voter selection', () => {
     );
   });
 
-  test('keeps every voter that has not been dead for long if the number of voters is right', () => {
+  test('keeps every voter that has not been dead for long if the number of voters is right, within two sites', () => {
     fc.assert(
-      fc.property(world, (input) => {
+      fc.property(world, (given) => {
+        const input = {
+          ...given,
+          hosts: given.hosts.map((host) => ({
+            ...host,
+            location: host.location === 'east' ? 'east' : '',
+          })),
+        };
         const able = input.hosts.filter(mayVote);
         const kept = able.filter(
           ({ host, deadForMs }) =>
@@ -113,6 +120,28 @@ describe('voter selection', () => {
         for (const { host } of kept) expect(chosen).toContain(host);
       }),
     );
+  });
+
+  test('gives no site a majority if hosts that can vote are online in three sites', () => {
+    fc.assert(
+      fc.property(world, (input) => {
+        const online = input.hosts.filter((host) => mayVote(host) && host.deadForMs === null);
+        fc.pre(new Set(online.map(({ location }) => location)).size >= 3);
+        const chosen = chooseVoters(input);
+        const voters = input.hosts.filter(({ host }) => chosen.includes(host));
+        for (const site of Map.groupBy(voters, ({ location }) => location).values())
+          expect(2 * site.length).toBeLessThan(chosen.length);
+      }),
+    );
+  });
+
+  test('moves no more voters than it takes to end the majority of a site', () => {
+    const sites = ['north', 'north', 'north', 'east', 'east', 'west'];
+    const hosts = sites.map((location, index) => member(index, { location }));
+    const current = [0, 1, 2, 3, 5].map(hostOf);
+    const chosen = chooseVoters({ hosts, current, operatorChoice: null });
+    expect(chosen.filter((host) => !current.includes(host))).toEqual([hostOf(4)]);
+    expect(chosen).toHaveLength(5);
   });
 
   test('never adds a dead host or one without a guard, even if an operator selected it', () => {

@@ -117,7 +117,6 @@ test('keeps the lease for storage that is not replicated', () => {
     `x-trellis: { copies: ${copies} }\nservices: { a: { image: x, volumes: ["v:/v"] } }\nvolumes: { v: }`;
   const path = '/srv/trellis/my-shop1';
   expect(read(text(0)).storage).toEqual({ 'my-shop1': { role: 'main', path, exclusive: true } });
-  expect(read(text(2)).errors[0]).toContain('x-trellis.copies can only be 0');
   expect(read('x-trellis: { copys: 0 }\nservices: { a: { image: x } }').errors[0]).toContain(
     'did you mean copies?',
   );
@@ -131,4 +130,23 @@ test('restricts published ports to the networks in x-trellis.allow', () => {
   expect(allowing('192.0.2.7').a).toMatchObject({ allow: ['192.0.2.7/32'] });
   expect(JSON.stringify(allowing('[office]').errors)).toContain('x-trellis.allow');
   expect(allowing('{ a: b }').errors).not.toEqual([]);
+});
+
+test('reads `copies` as the number of standbys', () => {
+  const withCopies = (settings: string) =>
+    read(
+      `x-trellis: { ${settings} }\nservices: { a: { image: x, volumes: ["v:/v"] } }\nvolumes: { v: }`,
+    );
+  for (const [copies, standbys] of [
+    ['1', 1],
+    ['"2"', 2],
+    ['all', 'all'],
+  ] as const)
+    expect(withCopies(`copies: ${copies}`).storage['my-shop1']).toMatchObject({
+      driver: 'sync',
+      standbys,
+    });
+  for (const copies of ['7', '-1', '1.5', 'two', '[2]'])
+    expect(withCopies(`copies: ${copies}`).errors[0]).toContain('from 0 to 6, or all');
+  expect(withCopies('copies: 2, volume: 1GiB').errors[0]).toContain('can only be 0 with `volume`');
 });

@@ -35,6 +35,7 @@ describe('every field has a Compose spelling or a reason', () => {
       driver: 'follows from `x-trellis.copies` and `volume`',
       size: '`x-trellis.volume`',
       copies: '`x-trellis.copies`',
+      standbys: '`x-trellis.copies`',
       path: 'projects are found by their path',
       exclusive: 'set whenever the hosts can hold leases',
       shared: 'shared files are mounted with `x-trellis.paths` or an NFS volume',

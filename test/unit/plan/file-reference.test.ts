@@ -72,6 +72,7 @@ const prerequisites: Readonly<Record<string, string>> = {
   'services.placement': 'exclusive: true',
   'services.subnets': 'networks: { shop: [] }',
   'services.scale': 'count: { perRole: { max: 4 } }, resources: { cpu: 1 }',
+  'storage.standbys': 'driver: sync, exclusive: true',
   'files.path': 'role: web',
   'secrets.perHost': 'generate: 32',
   'files.role': 'path: /etc/one',

@@ -1,0 +1,13 @@
+/** Finds the failure domain of a host: the site, such as a data center, whose hosts can fail together. */
+
+/** The metadata keys that name a host's site. The first one that a host has counts. */
+export const failureDomainKeys = ['location', 'dc', 'site', 'zone', 'rack'] as const;
+
+/** Returns the name of a host's site, or '' if its metadata names none. */
+export function failureDomainOf({
+  meta,
+}: {
+  readonly meta: Readonly<Record<string, string>>;
+}): string {
+  return failureDomainKeys.map((key) => meta[key] ?? '').find((value) => value !== '') ?? '';
+}
