@@ -59,7 +59,8 @@ export function readStandbys(
 ): Storage['standbys'] {
   if (entry === undefined) return undefined;
   const path = `${extensionKey}.copies`;
-  const value = String(plainValue(entry.value));
+  const given = plainValue(entry.value);
+  const value = typeof given === 'object' ? '' : String(given);
   const standbys = value === 'all' ? value : Number(/^\d+$/.exec(value)?.[0]);
   if (!isVolume && (standbys === 'all' || (standbys >= 1 && standbys <= standbysMax)))
     return standbys;

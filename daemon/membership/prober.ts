@@ -27,7 +27,8 @@ export interface ProberOptions {
    * immediately.
    */
   readonly isConnected: (target: NodeId) => boolean;
-  readonly onFailed: (target: NodeId, nowMs: number) => void;
+  /** `silent` lists the helpers if none of them responded either. */
+  readonly onFailed: (target: NodeId, silent: readonly NodeId[], nowMs: number) => void;
 }
 
 interface Probe {
@@ -35,7 +36,7 @@ interface Probe {
   readonly q: number;
   isIndirect: boolean;
   dueMs: number;
-  asked: number;
+  asked: readonly NodeId[];
   nacks: number;
   /** Whether the result affects this node's local health score. It does not if the target was already suspect or dead. */
   readonly affectsLocalHealth: boolean;
@@ -83,7 +84,7 @@ export class Prober {
       q: ++this.#q,
       isIndirect: false,
       dueMs: nowMs + this.#timeoutMs(),
-      asked: 0,
+      asked: [],
       nacks: 0,
       affectsLocalHealth,
     };
@@ -172,20 +173,19 @@ export class Prober {
     probe.isIndirect = true;
     if (this.#options.isConnected(probe.target))
       this.#options.send(probe.target, { k: 'ping', q: probe.q });
-    for (const helper of this.#options.helpers(probe.target)) {
-      probe.asked++;
+    probe.asked = this.#options.helpers(probe.target);
+    for (const helper of probe.asked)
       this.#options.send(helper, { k: 'ask', q: probe.q, n: probe.target });
-    }
     probe.dueMs = nowMs + this.#timeoutMs();
   }
 
   #fail(probe: Probe, nowMs: number): void {
     this.#probes.delete(probe.target);
     if (probe.affectsLocalHealth) {
-      const missing = probe.asked === 0 ? 1 : probe.asked - probe.nacks;
+      const missing = probe.asked.length === 0 ? 1 : probe.asked.length - probe.nacks;
       this.#options.health.worsen(Math.max(0, missing));
     }
-    this.#options.onFailed(probe.target, nowMs);
+    this.#options.onFailed(probe.target, probe.nacks === 0 ? probe.asked : [], nowMs);
   }
 
   #timeoutMs(): number {
