@@ -11,7 +11,7 @@ import { parseHookVariables } from '../service.ts';
 import { runTool } from '../../../daemon/system/tools.ts';
 import type { Timers } from '../../timers.ts';
 import type { SiteSettings } from '../schema/site.ts';
-import { parseDnsCredentials, type DnsCredentials } from './dns-credentials.ts';
+import { parseDnsCredentials, type DnsCredentials } from '../dns/credentials.ts';
 
 const hookMsMax = 300_000;
 /**
@@ -56,7 +56,9 @@ export function dnsMethod(
   if ('fault' in parsed) return unusable(parsed);
   if (path !== undefined) return { path, ...parsed };
   const credentials = parseDnsCredentials(parsed.variables);
-  return 'fault' in credentials ? unusable(credentials) : credentials;
+  if (!('fault' in credentials)) return credentials;
+  const hint = credentials.isUnrecognized ? ', and there is no DNS hook' : '';
+  return unusable({ fault: credentials.fault + hint });
 }
 
 export function hookSolver(hook: DnsHook, timers: Timers): DnsSolver {
@@ -116,10 +118,4 @@ export async function isVisible(record: DnsRecord, servers: readonly string[]): 
   if (servers.length > 0) resolver.setServers(servers);
   const records = await resolver.resolveTxt(record.name).catch(() => []);
   return records.some((parts) => parts.join('') === record.value);
-}
-
-/** Lists the domains above a name, longest first, without the top-level domain. */
-export function parentDomains(name: string): readonly string[] {
-  const labels = name.split('.');
-  return labels.map((_, at) => labels.slice(at).join('.')).slice(1, -1);
 }

@@ -9,12 +9,13 @@ import { Ajv } from 'ajv';
 import { cloudDescriptions } from '../../testbed/cached-files.ts';
 
 export type Json = ReturnType<typeof JSON.parse>;
+export type Reply = [status: number, body?: Json, headers?: Record<string, string>];
 export interface Route {
   /** A reference to the operation in the API description. Without it, nothing is validated. */
   readonly operation?: string;
   /** The schemas of query parameters that the description defines only in its prose. */
   readonly query?: Json;
-  respond(request: { query: Json; body: Json; id: number }): [number, Json?];
+  respond(request: { query: Json; body: Json; id: number }): Reply;
 }
 
 const descriptions = await cloudDescriptions();
@@ -77,7 +78,7 @@ function violations(schema: Json, value: Json, coerceTypes = false): string[] {
 
 export async function serveApi(token: string, routes: Record<string, Route>) {
   const state = { violations: [] as string[], failure: 0 };
-  const answer = (method: string, url: URL, body: Json): [number, Json?] => {
+  const answer = (method: string, url: URL, body: Json): Reply => {
     const route = routes[`${method} ${url.pathname.replace(/\d+$/, '{id}')}`]!;
     const query = Object.fromEntries(url.searchParams);
     const request = { query, body, id: Number(url.pathname.split('/').at(-1)) };
@@ -93,7 +94,7 @@ export async function serveApi(token: string, routes: Record<string, Route>) {
       ...violations({ type: 'object', properties: { ...route.query, ...properties } }, query, true),
       ...(requestBody ? violations(schemaOf(requestBody), body) : []),
     );
-    const [status, data] = route.respond(request);
+    const [status, data, headers] = route.respond(request);
     // Responses have only the fields that Trellis reads.
     if (data && status < 300)
       state.violations.push(
@@ -101,15 +102,15 @@ export async function serveApi(token: string, routes: Record<string, Route>) {
           (one) => !/required|oneOf/.test(one),
         ),
       );
-    return [status, data];
+    return [status, data, headers ?? {}];
   };
   const server = createServer((request, response) => {
     void text(request).then((body) => {
       const failure = request.headers.authorization === `Bearer ${token}` ? state.failure : 401;
-      const [status, data] = failure
+      const [status, data, headers]: Reply = failure
         ? [failure, { message: 'not now' }]
         : answer(request.method!, new URL(request.url!, 'http://cloud'), JSON.parse(body || '{}'));
-      response.writeHead(status).end(JSON.stringify(data));
+      response.writeHead(status, headers).end(JSON.stringify(data));
     });
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -12,19 +12,15 @@ import { Timers } from '../../../plugins/timers.ts';
 import { eventually } from '../../await.ts';
 import { freePort } from '../balancer/haproxy.ts';
 import { serveApi, type Route } from './api-server.ts';
-import {
-  cloudflareRoutes,
-  digitalOceanRoutes,
-  hetznerRoutes,
-  recordName,
-  type Values,
-} from './dns-routes.ts';
+import { providerRoutes } from './dns-routes.ts';
+import { MockZone } from './mock-zone.ts';
 
 const dir = mkdtempSync(`${tmpdir()}/trellis-dns-`);
 const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
 const [authority, dns, management] = [await address(), await address(), await address()];
 const timers = new Timers(systemClock);
 const signal = timers.stopped;
+const recordName = '_acme-challenge.eu.shop.test';
 const record = { name: recordName, value: 'mine' };
 const validToken = 'the-valid-token';
 const servers: ChildProcess[] = [];
@@ -65,14 +61,10 @@ afterAll(() => {
   rmSync(dir, { recursive: true });
 });
 
-describe.each([
-  ['Cloudflare', cloudflareRoutes],
-  ['Hetzner', hetznerRoutes],
-  ['DigitalOcean', digitalOceanRoutes],
-] as const)('%s', (provider, routesFor) => {
+describe.each(providerRoutes)('%s', (provider, routesFor) => {
   async function start({ token = validToken, respond }: Partial<Route> & { token?: string } = {}) {
-    const values: Values = new Map();
-    const routes = routesFor(values);
+    const zone = new MockZone();
+    const routes = routesFor(zone);
     if (respond) for (const key of Object.keys(routes)) routes[key] = { respond };
     const api = await serveApi(validToken, routes);
     onTestFinished(() => {
@@ -83,17 +75,18 @@ describe.each([
       );
     });
     return {
-      values,
+      zone,
+      values: () => zone.find(recordName, 'TXT').map(({ value }) => value),
       solver: providerSolver({ provider, token, zoneToken: token }, timers, api.base),
     };
   }
 
   test('gets a wildcard certificate for a subdomain, and removes only its own value', async () => {
-    const { values, solver } = await start();
-    values.set(1, 'other');
+    const { zone, values, solver } = await start();
+    zone.add({ name: recordName, type: 'TXT', value: 'other' });
     const publish = async (): Promise<void> => {
       await configureDns('clear-txt');
-      for (const value of values.values()) await configureDns('set-txt', value);
+      for (const value of values()) await configureDns('set-txt', value);
     };
     const pem = await orderCertificate({
       directory: `https://${authority}/dir`,
@@ -109,15 +102,15 @@ describe.each([
       onLeftOver: (reason) => expect.unreachable(reason),
     });
     expect(new X509Certificate(pem).subjectAltName).toBe('DNS:*.eu.shop.test');
-    expect([...values.values()]).toEqual(['other']);
+    expect(values()).toEqual(['other']);
   });
 
   test('repeats an interrupted change without a duplicate or an error', async () => {
     const { values, solver } = await start();
     for (const _ of [1, 2]) await solver.present(record, signal);
-    expect([...values.values()]).toEqual(['mine']);
+    expect(values()).toEqual(['mine']);
     for (const _ of [1, 2]) await solver.cleanup(record);
-    expect(values.size).toBe(0);
+    expect(values()).toEqual([]);
   });
 
   test('explains a wrong token', async () => {

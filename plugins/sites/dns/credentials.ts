@@ -19,7 +19,7 @@ export interface TsigCredentials {
 
 export type DnsCredentials = ApiCredentials | TsigCredentials;
 type Variables = Readonly<Record<string, string>>;
-type Parsed = DnsCredentials | { readonly fault: string };
+type Parsed = DnsCredentials | { readonly fault: string; readonly isUnrecognized?: true };
 
 const selectors = {
   CF_DNS_API_TOKEN: 'Cloudflare',
@@ -36,7 +36,7 @@ export function parseDnsCredentials(given: Variables): Parsed {
       variables[name.replace(/^CLOUDFLARE_/, 'CF_').replace(/^DNSUPDATE_/, 'RFC2136_')] = value;
   const [first, second] = Object.entries(selectors).filter(([name]) => name in variables);
   const names = Object.keys(selectors).join(', ');
-  if (first === undefined) return { fault: `it sets none of ${names}, and there is no DNS hook` };
+  if (first === undefined) return { fault: `it sets none of ${names}`, isUnrecognized: true };
   const [name, provider] = first;
   if (second !== undefined) return { fault: `it is for both ${provider} and ${second[1]}` };
   if (provider === 'RFC 2136') return parseTsig(variables);
