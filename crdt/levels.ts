@@ -115,6 +115,7 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['approval'], level: approvalLevel },
   { of: 'settings', path: ['approvals'], level: approvalLevel },
   { of: 'settings', path: ['acme', 'dnsSecret'], level: 7 },
+  { of: 'settings', path: ['dns'], level: 9 },
   { of: 'settings', path: ['failover'], level: 7 },
   { of: 'settings', path: ['seenBy'], level: 7 },
   { of: 'settings', path: ['outgoing'], level: 7 },

@@ -11,7 +11,13 @@ import {
   repositorySecretError,
   repositorySecretsOf,
 } from '../backups/service.ts';
-import { orderingBalancers, parseHookVariables } from '../sites/service.ts';
+import {
+  dnsBalancers,
+  dnsSecretSettings,
+  orderingBalancers,
+  parseHookVariables,
+  recordsSecretOf,
+} from '../sites/service.ts';
 import { usersBySecret } from './users.ts';
 import { isText } from './vault/entry.ts';
 import { firstOf } from '../../crdt/listed.ts';
@@ -58,7 +64,9 @@ export function credentialsOfHost(
   );
   const dns = view.secrets.get(view.siteSettings?.acmeDnsSecret ?? '');
   const ofHook = dns !== undefined && orderingBalancers(inputs).has(host) ? [dns] : [];
+  const ofRecords = recordsSecretOf(view.siteSettings);
   const named = [
+    ...(ofRecords !== undefined && dnsBalancers(inputs).has(host) ? [ofRecords] : []),
     ...repositorySecretsOf(inputs, host),
     ...channelSecretsOf(inputs, host),
     ...automationSecretsOf(view, inputs, host),
@@ -78,7 +86,7 @@ export function credentialUsers(
   };
   for (const image of new Set(pulledImages(inputs).map((one) => one.image)))
     add(registrySecretOf(view, image)?.name, `image ${image}`);
-  add(view.siteSettings?.acmeDnsSecret, 'setting acme.dnsSecret');
+  for (const { key, secret } of dnsSecretSettings(view.siteSettings)) add(secret, `setting ${key}`);
   for (const { name, passwordSecret, credentialsSecret } of view.repositories.values())
     for (const secret of [passwordSecret, credentialsSecret]) add(secret, `repository ${name}`);
   for (const channel of view.channels.values()) add(secretOf(channel), `channel ${channel.name}`);
@@ -107,15 +115,16 @@ export function refuseCredentialsInUse(
         `run \`trellis ${kind} rm ${user.name}\` first`,
       );
   }
-  const ofHook = view.siteSettings?.acmeDnsSecret;
+  const settingOf = (name: string): string | undefined =>
+    dnsSecretSettings(view.siteSettings).find(({ secret }) => secret === name)?.key;
   const users = credentialUsers(view, node.planInputs());
-  const name = names.find((one) => users.has(one) && (!isForced || one === ofHook));
+  const name = names.find((one) => users.has(one) && (!isForced || settingOf(one) !== undefined));
   if (name === undefined) return;
   refuse(
     `secret ${name} is used by ${firstOf(users.get(name) ?? [])}`,
-    name === ofHook
-      ? 'run `trellis env set acme.dnsSecret off` first'
-      : 'add --force if the hosts can pull without it',
+    settingOf(name) === undefined
+      ? 'add --force if the hosts can pull without it'
+      : `run \`trellis env set ${settingOf(name)} off\` first`,
   );
 }
 
@@ -126,9 +135,10 @@ export function credentialError(
   { name, value }: { readonly name: string; readonly value: Uint8Array },
 ): string | null {
   const text = isText(value) ? Buffer.from(value).toString() : '';
-  if (name === view.siteSettings?.acmeDnsSecret) {
+  const setting = dnsSecretSettings(view.siteSettings).find(({ secret }) => secret === name);
+  if (setting !== undefined) {
     const parsed = parseHookVariables(text);
-    if ('fault' in parsed) return `secret ${name} is used by acme.dnsSecret, but ${parsed.fault}`;
+    if ('fault' in parsed) return `secret ${name} is used by ${setting.key}, but ${parsed.fault}`;
   }
   for (const repository of repositoriesUsing(view.repositories.values(), name)) {
     const reason = repositorySecretError(repository, name, Buffer.from(value).toString());

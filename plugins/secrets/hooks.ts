@@ -13,6 +13,7 @@ import {
   type HostStatus,
 } from './vault/status.ts';
 import { exposureHooks } from './operations/exposure.ts';
+import { dnsSecretSettings } from '../sites/service.ts';
 import { refuseCredentialsInUse } from './credentials.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { withheldReason } from '../reboots/service.ts';
@@ -100,12 +101,12 @@ const objectsMax = 5;
 export default defineHooks({
   prepareApply,
   beforeEdit: guardPasswords,
-  // `apply --prune` must not remove the DNS hook's secret either.
+  // `apply --prune` must not remove the DNS credentials either.
   validate: (context, { secrets = [] }) => {
     const node = nodeOf(context);
-    const name = node.envView().siteSettings?.acmeDnsSecret ?? '';
-    if (node.envView().secrets.has(name) && !secrets.some((one) => one.name === name))
-      refuseCredentialsInUse(node, [name], false);
+    for (const { secret } of dnsSecretSettings(node.envView().siteSettings))
+      if (node.envView().secrets.has(secret) && !secrets.some(({ name }) => name === secret))
+        refuseCredentialsInUse(node, [secret], false);
     return Promise.resolve();
   },
   ...exposureHooks,

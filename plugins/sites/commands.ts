@@ -11,6 +11,7 @@ import {
   hostFlag,
   integerFlag,
   labelFlags,
+  mutation,
   readOnlyAccess,
   stringFlag,
   timeoutFlag,
@@ -24,9 +25,11 @@ import type {
   BalancerRow,
   CertificatePutAnswer,
   CertificateRow,
+  ManagedName,
   SiteAddAnswer,
   SiteDetails,
   SiteRow,
+  TakeOverAnswer,
 } from './operations/site-answers.ts';
 import type { BalancerTrial } from './schema/balancer-fact.ts';
 import { userNameRule, userPattern } from './schema/basic-auth.ts';
@@ -198,6 +201,29 @@ export default section('sites', {
     examples: ['trellis site rm shop.example.com'],
     answer: typed<EditAnswer>(),
     view: editView,
+    confirm: confirmDryRun,
+  }),
+  'site dns': command({
+    summary: 'List the DNS records that Trellis sets for sites, and their state',
+    about:
+      "After `trellis env set dns.records on`, Trellis keeps the A and AAAA records of each site's domain and aliases pointing to its working load balancers.",
+    ...readOnlyAccess,
+    examples: ['trellis site dns'],
+    answer: typed<readonly ManagedName[]>(),
+    view: views.dnsTable,
+  }),
+  'site take-over': command({
+    summary: "Replace a domain's existing DNS records with those that Trellis sets",
+    about:
+      'Shows the records to add and remove, and asks for confirmation. From then on, Trellis updates all A and AAAA records of the name. `trellis history undo` does not restore the previous records.',
+    ...mutation('admin'),
+    timeLimitMs: 90_000,
+    positionals: [{ name: 'DOMAIN', param: 'domain', complete: 'site', ...word }],
+    flags: [dryRunFlag],
+    examples: ['trellis site take-over shop.example.com'],
+    audited: ['domain'],
+    answer: typed<TakeOverAnswer>(),
+    view: views.takenOver,
     confirm: confirmDryRun,
   }),
   'lb show': command({

@@ -20,6 +20,8 @@ import { isPlanStale } from '../../daemon/health/plans/waiting-steps.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { activeRollouts } from '../../daemon/health/services/rollout-progress.ts';
 import { instancesOf } from '../../daemon/health/state/host-rows.ts';
+import { reviewDnsSettings } from './dns/settings.ts';
+import { failingRecords, foreignRecords } from './dns/status.ts';
 
 /** Delay before alerting, because a newly started instance needs time to pass its first health check. */
 const holdMs = 30_000;
@@ -27,7 +29,11 @@ const holdMs = 30_000;
 export default defineHooks({
   settings: Object.fromEntries(siteSettingKeys.map((key) => [key, envSetting(key)])),
   roles: [balancerRole],
-  checks: [{ code: 'host-fault', find: siteProblems }],
+  checks: [
+    { code: 'host-fault', find: siteProblems },
+    { code: 'dns-failing', find: failingRecords },
+    { code: 'dns-foreign', find: foreignRecords },
+  ],
   protection: siteProtection,
   adjustFile: withoutTakenPorts,
   prepareApply: async (context, file, { prune, source, was }) => {
@@ -52,7 +58,7 @@ export default defineHooks({
       .map((site) => `site ${site.name}`),
 });
 
-/** Implements one of the `acme.*` and `lb.*` keys of `trellis env set`. The value 'off' removes the setting. */
+/** Implements one of the `acme.*`, `dns.*` and `lb.*` keys of `trellis env set`. The value 'off' removes the setting. */
 function envSetting(key: SiteSettingKey): EnvSetting {
   return {
     set: async (context, options, words) => {
@@ -65,20 +71,26 @@ function envSetting(key: SiteSettingKey): EnvSetting {
           `${key} must be ${siteSettings[key].words}, or off; got ${JSON.stringify(words.join(' '))}`,
         );
       // The name is not repeated, because it may be a value that was typed in the wrong place.
-      if (key === 'acme.dnsSecret' && !isOff && !node.envView().secrets.has(words[0]!))
+      const isSecret = key === 'acme.dnsSecret' || key === 'dns.secret';
+      if (isSecret && !isOff && !node.envView().secrets.has(words[0]!))
         refuse(
-          'acme.dnsSecret must name an existing secret',
+          `${key} must name an existing secret`,
           'store its KEY=value lines with `trellis secret put NAME FILE` first',
         );
+      const before = node.envView().siteSettings ?? {};
+      const after = { ...before, [siteSettings[key].field]: value ?? undefined };
+      const notes = reviewDnsSettings(before, after);
       const put: LeafPut = { object: 'settings', pointer: settingPointer(key), value };
       const edit = { message, puts: [put] };
       // The setting takes effect without a new plan. If other changes are waiting, a plan would apply them too.
       const answer = await editAndPlan(context, { ...options, noPlan: isPlanStale(node) }, edit);
-      return { ...answer, warnings: answer.warnings ?? [] };
+      return { ...answer, warnings: [...notes, ...(answer.warnings ?? [])] };
     },
     show: (view) => {
       const value = view.siteSettings?.[siteSettings[key].field];
-      return value === undefined ? undefined : [value as string | string[]].flat().join(',');
+      return value === undefined
+        ? undefined
+        : [value as string | number | string[]].flat().join(',');
     },
   };
 }

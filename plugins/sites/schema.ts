@@ -24,6 +24,9 @@ export default defineSchema({
       '/acme/email': 'none',
       '/acme/profile': 'none',
       '/certificates': 'none',
+      '/dns/records': "dns.records lets sites create records in the DNS provider's zones",
+      '/dns/secret': "dns.secret gives load balancers access to the DNS provider's zones",
+      '/dns/ttl': "dns.ttl changes records in the DNS provider's zones",
       '/lb/adopted': {
         what: 'haproxy runs as root with the adopted file',
         isRemovalHarmless: true,

@@ -1,10 +1,13 @@
 /** What the sites plugin offers to other plugins. */
+import type { HostId } from '../../crdt/ids.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { orderingHosts } from './certificates/status.ts';
 import type { PluginKey } from '../api.ts';
 import { balancerTopic } from './schema/balancer-fact.ts';
-import { resolveSites, type ResolvedSite } from './schema/resolve.ts';
+import { balancersOf, resolveSites, type ResolvedSite } from './schema/resolve.ts';
+import type { SiteSettings } from './schema/site.ts';
+import { namesInPlan } from './dns/status.ts';
 
 /**
  * The DNS hook runs as root, and any operator can change a secret. Too many variables make a program load code (PATH,
@@ -34,6 +37,25 @@ export function parseHookVariables(
 
 /** Returns the load balancers that order certificates, and may therefore run the DNS hook. */
 export const orderingBalancers = memoized((inputs: PlanInputs) => orderingHosts(inputs));
+
+/** Returns the load balancers of sites that have a domain. One of them updates the DNS records. */
+export const dnsBalancers = memoized((inputs: PlanInputs): ReadonlySet<HostId> => {
+  const sites = [...namesInPlan(inputs).values()];
+  return new Set(sites.flatMap((site) => balancersOf(site, inputs.hosts).map(({ id }) => id)));
+});
+
+/** Returns the name of the secret with which DNS records are updated, or undefined while `dns.records` is off. */
+export function recordsSecretOf(settings: SiteSettings = {}): string | undefined {
+  return settings.dnsRecords === 'on' ? (settings.dnsSecret ?? settings.acmeDnsSecret) : undefined;
+}
+
+/** Lists the settings that name a secret with DNS credentials. */
+export function dnsSecretSettings(
+  settings: SiteSettings = {},
+): readonly { readonly key: string; readonly secret: string }[] {
+  const named = { 'acme.dnsSecret': settings.acmeDnsSecret, 'dns.secret': settings.dnsSecret };
+  return Object.entries(named).flatMap(([key, secret]) => (secret ? { key, secret } : []));
+}
 
 /** The number of requests for each site since this host's load balancer started. */
 export const requestCounts: PluginKey<{

@@ -28,7 +28,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     project/show project/variables project/versions
     plan/advise plan/show pool/ls project/ground project/ls repository/ls role/ls role/show
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
-    site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
+    site/dns site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
     project/deployments storage/measure git/ls image/outdated project/grants token/ls project/adoptable project/host-dirs
     project/owners oidc/show`,
@@ -57,7 +57,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     hw/reboot hw/release hw/rescue lease/force-active pool/add pool/prepare pool/rm repository/add
     repository/add-key repository/identify repository/init repository/rm system/build system/cancel system/rm system/update task/kill
     task/log task/ls task/read task/report task/run task/start task/stop upgrade/cancel upgrade/rollback
-    upgrade/start project/grant project/revoke project/adopt project/import-dir project/copy-dir`,
+    site/take-over upgrade/start project/grant project/revoke project/adopt project/import-dir project/copy-dir`,
   clusterAdmin: `
     env/chain env/create env/rm link/add link/allow link/rm operator/add operator/grant operator/rm totp/require
     totp/reset git/add git/rm git/webhook image/auto-update token/create token/rm oidc/set oidc/map oidc/unmap oidc/off`,

@@ -24,6 +24,20 @@ export const networkAndMonitoring = {
       'A [floating address](../guides/floating-address.md) has no holder or several, or is in use elsewhere',
     remedy: '`trellis address ls`',
   },
+  'dns-failing': {
+    severity: 'warn',
+    holdMs: 30_000,
+    meaning:
+      "A site's [DNS records](sites.md#dns-records) cannot be updated: the provider fails or limits requests, or no host has the secret and a quorum",
+    remedy: '`trellis site dns`',
+  },
+  'dns-foreign': {
+    severity: 'warn',
+    isAdvisory: true,
+    skipsDoctor: true,
+    meaning: "A site's domain has DNS records that Trellis did not create, and leaves alone",
+    remedy: '`trellis site take-over DOMAIN`',
+  },
   'server-settings': {
     severity: 'warn',
     holdMs: 30_000,

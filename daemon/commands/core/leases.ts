@@ -319,6 +319,8 @@ export const leaseCommands = section('leases', {
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
       '`acme.dnsSecret NAME` names a secret with KEY=value lines for DNS validation at Cloudflare, Hetzner, DigitalOcean or an RFC 2136 server, which wildcard certificates need. ' +
       'For other providers, `acme.dnsHook PROGRAM` names a program that sets the records and gets those variables. ' +
+      '`dns.records on` keeps the DNS records of sites pointing to their working load balancers, with the credentials in `dns.secret NAME` or ' +
+      'else `acme.dnsSecret`. `dns.ttl 30s` sets their TTL. ' +
       '`lb.trust NETWORKS` lists upstream proxies that are trusted ' +
       "to report the client's address. Use `off` to clear any of these settings.",
     ...edits,
@@ -356,6 +358,9 @@ export const leaseCommands = section('leases', {
           'acme.profile',
           'acme.dnsHook',
           'acme.dnsSecret',
+          'dns.records',
+          'dns.secret',
+          'dns.ttl',
           'lb.trust',
         ],
       },

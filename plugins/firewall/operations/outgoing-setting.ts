@@ -76,6 +76,7 @@ function consequences(node: NodeApi, deny: readonly string[]): readonly string[]
     broken.push(
       ...named('pulling', pulled),
       ...(hasOrders ? ['ordering and renewing certificates'] : []),
+      ...(view.siteSettings?.dnsRecords === 'on' ? ['updating DNS records'] : []),
       ...named('backups to', [...view.repositories.keys()]),
       ...named('notifications to', channels.map(nameOf)),
       ...named('the URL checks', checks.map(nameOf)),

@@ -11,6 +11,7 @@ import { isAddressName, isWildcard } from '../../../crdt/addresses/site-name.ts'
 import { letsEncrypt } from '../schema/site-settings.ts';
 import type { SiteSettings } from '../schema/site.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
+import { awaitsRecords } from '../dns/status.ts';
 import { newAccount } from './account.ts';
 import type { CertificateSync, SyncParts } from './sync.ts';
 import type { DomainCheck, checkDomain } from './domain-check.ts';
@@ -52,6 +53,8 @@ interface Parts extends Omit<SyncParts, 'streams'> {
 const rankStepMs = 60_000;
 /** The maximum wait for all load balancers to load a site before its certificate is ordered. */
 const readyMsMax = 15_000;
+/** The maximum wait for Trellis to set a domain's DNS records. Resolvers would cache that they are missing. */
+const recordsMsMax = 120_000;
 const blockedAgainMs = 10_000;
 const orderMsMax = 600_000;
 const concurrentChecksMax = 16;
@@ -158,6 +161,7 @@ export class Orders {
       clock.monotonicMs() - sinceMs - balancers.findIndex(({ id }) => id === self) * rankStepMs;
     if (waitedMs < 0) return false;
     if (!this.#ensureAccount(waitedMs < readyMsMax)) return false;
+    if (waitedMs < recordsMsMax && awaitsRecords(node, certificateName(status.id))) return false;
     const isInstalling = balancers.some(
       (host) => node.fact(balancerTopic, host.node)?.value.state === 'installing',
     );

@@ -5,15 +5,18 @@ import {
   formatCertificateStatus,
   formatDnsStatus,
   formatRejectedResponse,
+  takeOverAdvice,
 } from '../operations/format.ts';
 import type {
   BalancerRow,
   CertificatePutAnswer,
   CertificateRow,
+  ManagedName,
   SiteAddAnswer,
   SiteDetails,
   SiteOnHost,
   SiteRow,
+  TakeOverAnswer,
 } from '../operations/site-answers.ts';
 import { listView, pairs, stateLabel, recordTable } from '../../../daemon/commands/layout.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
@@ -55,6 +58,23 @@ export const siteTable = listView<SiteRow>(
     '': row.reason ?? row.certificate?.reason ?? '',
   }),
 );
+
+export const dnsTable = listView<ManagedName>(
+  'Trellis sets no DNS records; that takes a site with a domain, and `trellis env set dns.records on`',
+  (row, style) => ({
+    NAME: row.name,
+    STATE: stateOf(row.state, style),
+    RECORDS: row.records.join(', '),
+    'UPDATED BY': row.host ?? '-',
+    '': row.state === 'foreign' ? `${row.reason}; ${takeOverAdvice(row.name)}` : row.reason,
+  }),
+);
+
+export function takenOver({ plan }: TakeOverAnswer): string {
+  return plan.length === 0
+    ? 'no changes needed'
+    : [...plan, 'Trellis now updates these records'].join('\n');
+}
 
 export const certificateTable = listView<CertificateRow>(
   'no certificates; each site with a domain gets one automatically, or upload your own with `trellis cert put`',
@@ -111,7 +131,7 @@ export function siteAdded(
     [site.name.startsWith(':') ? 'tcp' : 'http', served],
     ['https', secured],
     ...names
-      .filter(({ isRight }) => !isRight)
+      .filter(({ isRight, managed }) => !isRight || managed !== undefined)
       .map((name) => ['dns', formatDnsStatus(name)] as const),
   ];
   return [...lines, pairs(rows, style)].join('\n');
@@ -196,7 +216,7 @@ function briefly({ state, until }: CertificateRow, style: Style): string {
 }
 
 function stateOf(word: string, style: Style): string {
-  if (['serving', 'running', 'valid'].includes(word)) return style.good(word);
+  if (['serving', 'running', 'valid', 'ok'].includes(word)) return style.good(word);
   return ['down', 'failed', 'failing', 'expired', 'missing'].includes(word)
     ? style.bad(word)
     : style.warn(stateLabel(word));

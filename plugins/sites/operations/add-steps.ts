@@ -60,10 +60,18 @@ export async function addSteps(
     ...(await balancerSteps(context, adding)),
     ...certificateSteps(nodeOf(context), adding),
     ...others.map((line) => ({ who: 'also', what: `${line.name}: ${line.what}`, why: line.how })),
-    ...names
-      .filter(({ isRight }) => !isRight)
-      .map((dns) => ({ who: 'you', what: formatDnsStatus(dns), why: '' })),
+    ...names.flatMap(dnsSteps),
   ];
+}
+
+function dnsSteps(dns: NameInDns): readonly Step[] {
+  const { name, isRight, managed } = dns;
+  if (managed?.state === 'waiting') {
+    const why = 'records that it did not create are left alone';
+    return [{ who: 'Trellis', what: `set the DNS records of ${name}`, why }];
+  }
+  const isDone = managed === undefined ? isRight : managed.state === 'ok';
+  return isDone ? [] : [{ who: 'you', what: formatDnsStatus(dns), why: '' }];
 }
 
 async function balancerSteps(

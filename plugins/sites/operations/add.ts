@@ -4,11 +4,13 @@
  */
 import { stringify } from 'yaml';
 import { z } from 'zod';
+import type { HostView } from '../../../crdt/model.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
-import { resolveSites, balancersOf } from '../schema/resolve.ts';
+import { resolveSites, balancersOf, domainsOf, type ResolvedSite } from '../schema/resolve.ts';
 import { ClusterError, asClusterError, refuse } from '../../../daemon/base/errors.ts';
 import commands from '../commands.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
+import { awaitsRecords, managesRecords } from '../dns/status.ts';
 import { addSteps } from './add-steps.ts';
 import { isSettled } from './certificate-rows.ts';
 import { namesInDns } from './dns-records.ts';
@@ -41,6 +43,7 @@ type Given = ParamsOf<(typeof commands)['site add'], typeof params>;
  * answered.
  */
 const certificateMsMax = 30_000;
+const recordsMsMax = 15_000;
 
 export const addOperation = handle(commands['site add'], { params, run: add });
 
@@ -65,11 +68,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
     const original = await parseOriginalText(context, node, file);
     const inputs = inputsAfter(node, compare(context, file, wanted, original).result.edit.puts);
     const one = resolveSites(inputs).find(({ site }) => site.name === name)!;
-    const ids = new Set(balancersOf(one, inputs.hosts).map(({ id }) => id));
-    const balancers = node
-      .hosts()
-      .filter(({ id }) => ids.has(id))
-      .toSorted((a, b) => a.name.localeCompare(b.name));
+    const balancers = hostsByName(context, balancersOf(one, inputs.hosts));
     const takeover = one.service === null ? [] : portsToTake(one, one.service, inputs.hosts);
     const extraPuts = one.service === null ? [] : unpublishPuts(one.service, takeover);
     const flags = { noPlan: false, noPush: false, pull: false, now: false, extraPuts };
@@ -96,6 +95,8 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
         });
     if (!dryRun && !given.noWait && takeover.length > 0)
       await waitForSites(context, [{ name }], timeoutMs, { isPatient: true });
+    const isManaged = !dryRun && managesRecords(node);
+    if (isManaged && !given.noWait) await waitForRecords(context, one);
     return {
       hash: done.hash,
       changed: done.changed,
@@ -105,13 +106,28 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
       ...(dryRun ? { dryRun } : {}),
       headline: `${name}: ${made === null ? `service ${service}` : `new service ${service}, ${made.portWords}`}`,
       parts: steps,
-      names,
+      names: isManaged ? await namesInDns(node, one, balancers) : names,
       text,
       site: dryRun ? null : await rowAfter(context, name, !given.noWait),
     };
   } catch (error) {
     throw toParamError(error);
   }
+}
+
+function hostsByName(
+  context: OperationContext,
+  planned: readonly Pick<HostView, 'id'>[],
+): readonly HostView[] {
+  return nodeOf(context)
+    .hosts()
+    .filter(({ id }) => planned.some((one) => one.id === id))
+    .toSorted((a, b) => a.name.localeCompare(b.name));
+}
+
+async function waitForRecords(context: OperationContext, site: ResolvedSite): Promise<void> {
+  const isWaiting = (name: string): boolean => awaitsRecords(nodeOf(context), name);
+  await waitAtMost(context, recordsMsMax, () => !domainsOf(site).some(isWaiting) || null);
 }
 
 /**

@@ -6,9 +6,10 @@ import type { HostView } from '../../../crdt/model.ts';
 import { domainsOf, type ResolvedSite } from '../schema/resolve.ts';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { addressesOf } from '../certificates/domain-check.ts';
-import type { DnsRecordRow, NameInDns } from './site-answers.ts';
+import type { DnsRecordRow, ManagedName, NameInDns } from './site-answers.ts';
 import { isPrivateAddress, publicAddressesOf } from '../../../crdt/addresses/public-address.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
+import { managedNames, managesRecords } from '../dns/status.ts';
 import { hostFactOf } from '../../../daemon/health/state/host-rows.ts';
 
 export async function namesInDns(
@@ -28,12 +29,22 @@ export async function namesInDns(
   const names = domainsOf(one).filter((name) => !isAddressName(name));
   return await Promise.all(
     names.map(async (name) => {
-      const leadsTo = await addressesOf(name.replace('*', 'any-name'));
+      const managed = managedName(node, one, name);
+      // The resolver would cache that the name does not exist, which delays its certificate.
+      const isEarly = managed?.state === 'waiting' && managed.records.length === 0;
+      const leadsTo = isEarly ? null : await addressesOf(name.replace('*', 'any-name'));
       const isRight =
         leadsTo !== null && leadsTo.length > 0 && leadsTo.every((address) => own.has(address));
-      return { name, leadsTo, isRight, records };
+      return { name, leadsTo, isRight, records, ...(managed && { managed }) };
     }),
   );
+}
+
+/** Returns null while `dns.records` is off. The site may not be in the active plan yet. */
+function managedName(node: NodeApi, { site }: ResolvedSite, name: string): ManagedName | null {
+  if (!managesRecords(node)) return null;
+  const known = managedNames(node).find((one) => one.name === name);
+  return known ?? { name, site: site.name, state: 'waiting', records: [], reason: '', host: null };
 }
 
 function addressesOfHost(node: NodeApi, host: HostView): readonly string[] {
@@ -48,7 +59,7 @@ function addressesOfHost(node: NodeApi, host: HostView): readonly string[] {
  * Returns the A and AAAA records for a host's public addresses. If the host has no public IPv4 address, the A record
  * uses the address at which other members reach it.
  */
-function recordsOf(node: NodeApi, host: HostView): readonly DnsRecordRow[] {
+export function recordsOf(node: NodeApi, host: HostView): readonly DnsRecordRow[] {
   const all = addressesOfHost(node, host);
   const [v4, v6] = [false, true].map((isV6) =>
     all.filter((address) => address.includes(':') === isV6),

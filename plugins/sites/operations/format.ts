@@ -1,6 +1,6 @@
 /** Describes the details of a site. Use only type imports, because the CLI and the web UI load this file too. */
 import type { RejectedResponse } from '../schema/balancer-fact.ts';
-import type { CertificateRow, NameInDns } from './site-answers.ts';
+import type { CertificateRow, ManagedName, NameInDns } from './site-answers.ts';
 
 export function formatCertificateStatus(
   { state, reason, issuer, from, until, next }: CertificateRow,
@@ -27,7 +27,22 @@ function formatSpan(ms: number): string {
     : `${Math.floor(seconds / 86_400)} days`;
 }
 
-export function formatDnsStatus({ name, leadsTo, isRight, records }: NameInDns): string {
+export function takeOverAdvice(name: string): string {
+  const word = name.startsWith('*') ? `'${name}'` : name;
+  return `an admin can replace them with \`trellis site take-over ${word}\``;
+}
+
+export function formatManagedName({ name, state, records, reason }: ManagedName): string {
+  const list = records.join(', ');
+  if (state === 'ok') return `Trellis keeps the records of ${name} up to date: ${list}`;
+  if (state === 'failing') return `Trellis cannot update the records of ${name}: ${reason}`;
+  if (state === 'foreign')
+    return `Trellis leaves ${name}${list && ` (${list})`} alone, because ${reason}; ${takeOverAdvice(name)}`;
+  return `Trellis will set the records of ${name}${reason && `, but ${reason}`}`;
+}
+
+export function formatDnsStatus({ name, leadsTo, isRight, records, managed }: NameInDns): string {
+  if (managed !== undefined) return formatManagedName(managed);
   if (isRight) return `${name} resolves to ${leadsTo?.join(', ')}`;
   const now =
     leadsTo === null

@@ -73,12 +73,36 @@ export interface SiteOnHost {
 
 export interface NameInDns {
   readonly name: string;
-  /** The addresses that the name resolves to on the queried host, or null if no DNS server responded. */
+  /** The addresses that the name resolves to on the queried host, or null if no DNS server responded or Trellis has yet to set the records. */
   readonly leadsTo: readonly string[] | null;
   /** Whether every resolved address belongs to one of the site's load balancers. */
   readonly isRight: boolean;
   /** The DNS records to set: the floating address, or else one for each load balancer and address family. */
   readonly records: readonly DnsRecordRow[];
+  /** The state of the name's records. Omitted unless `dns.records` is on. */
+  readonly managed?: ManagedName;
+}
+
+/** A domain or alias whose DNS records Trellis sets. */
+export interface ManagedName {
+  readonly name: string;
+  readonly site: string;
+  /**
+   * `ok`: the records point to the working load balancers. `waiting`: they have not been checked yet, or no load
+   * balancer is working. `foreign`: Trellis leaves them alone. `failing`: a request to the provider has failed.
+   */
+  readonly state: 'ok' | 'waiting' | 'foreign' | 'failing';
+  /** The records that the provider had at the last check, such as 'A 192.0.2.1'. */
+  readonly records: readonly string[];
+  /** Why the state is not `ok`, or ''. */
+  readonly reason: string;
+  /** The host that updates the records, or null if none does. */
+  readonly host: string | null;
+}
+
+export interface TakeOverAnswer {
+  /** One line for each change of a record. A dry run makes none of them. */
+  readonly plan: readonly string[];
 }
 
 export interface DnsRecordRow {

@@ -7,6 +7,7 @@ import { certificateId } from '../schema/certificate-id.ts';
 import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
 import { isWildcard, readSiteName } from '../../../crdt/addresses/site-name.ts';
 import { poolKey, authPoolKey } from '../plan/render-balancer.ts';
+import { managesRecords } from '../dns/status.ts';
 import { certificateRows } from './certificate-rows.ts';
 import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
 import type { Site } from '../schema/site.ts';
@@ -50,6 +51,10 @@ export function siteStatuses(node: NodeApi, nowMs: number): readonly SiteStatus[
     const hosts = balancers.map((report) => ({
       host: report.host.name,
       ...onHost(one, report),
+      ...(report.host.liveness === 'dead' &&
+        managesRecords(node) && {
+          todo: 'run `trellis site dns` to check that DNS no longer points to it',
+        }),
     }));
     const isSecure = one.place.kind === 'http' && one.tls !== 'off';
     const certificate = isSecure

@@ -3,12 +3,17 @@ import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { userOf } from '../schema/basic-auth.ts';
 import { certificateId } from '../schema/certificate-id.ts';
-import { domainsOf, timeoutMsOf } from '../schema/resolve.ts';
+import { isAddressName } from '../../../crdt/addresses/site-name.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
+import { ownerName } from '../dns/changes.ts';
+import { domainKey, domainsOf, timeoutMsOf } from '../schema/resolve.ts';
 import { refuse } from '../../../daemon/base/errors.ts';
 import { poolKey } from '../plan/render-balancer.ts';
 import commands from '../commands.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
+import { dnsOperations } from '../dns/operations.ts';
+import { managesRecords } from '../dns/status.ts';
 import { addOperation } from './add.ts';
 import { balancerOperations, inspectLocalBalancer, waitForBalancers } from './balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
@@ -57,6 +62,7 @@ export function siteOperations(tools: HostTools): readonly Operation[] {
     ),
     handle(commands['site show'], (context, given) => show(context, tools, given)),
     handle(commands['site rm'], remove),
+    ...dnsOperations(tools),
     ...balancerOperations(tools),
     ...certificateOperations(tools),
   ];
@@ -138,9 +144,24 @@ async function remove(
   const edit = { message: `remove site ${name}`, puts };
   const answer = await editAndPlan(context, { ...given, actions }, edit);
   if (given.wait && given.dryRun !== true) await waitForBalancers(context, given.timeoutMs);
-  if (source === commandSource) return answer;
-  const warning = `the site is still defined in ${source} and will be recreated the next time you apply ${source}`;
-  return { ...answer, warnings: [...(answer.warnings ?? []), warning] };
+  const warnings = [...(answer.warnings ?? []), ...recordsLeft(node, name)];
+  if (source !== commandSource)
+    warnings.push(
+      `the site is still defined in ${source} and will be recreated the next time you apply ${source}`,
+    );
+  return { ...answer, warnings };
+}
+
+/** Warns that the DNS records of a removed site stay, unless another site has the same domain. */
+function recordsLeft(node: NodeApi, name: string): readonly string[] {
+  const domain = domainKey(name);
+  const isShared = [...node.envView().sites.keys()].some(
+    (other) => other !== name && domainKey(other) === domain,
+  );
+  if (!managesRecords(node) || isShared || name.startsWith(':') || isAddressName(domain)) return [];
+  return [
+    `the DNS records of ${domain} and its aliases stay, and are no longer updated: delete them at your DNS provider, with the TXT record ${ownerName(domain)}`,
+  ];
 }
 
 /** `trellis site hash-password`: creates an entry for a site's `basicAuth`. Nothing is stored. */

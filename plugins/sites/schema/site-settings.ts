@@ -4,6 +4,7 @@
  */
 import { isNetwork, networkHint, readNetwork } from '../../../crdt/addresses/networks.ts';
 import { pointerOf, segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
+import { parseDuration } from '../../../crdt/durations.ts';
 import { labelPattern } from '../../../crdt/file/field-reader.ts';
 import type { SiteSettings } from './site.ts';
 import { settingPointer } from '../../../crdt/plugin-schema.ts';
@@ -15,6 +16,8 @@ const directories: Readonly<Record<string, string>> = {
 };
 
 const trustedMax = 200;
+const ttlSecondsMax = 86_400;
+const secretPattern = /^\w[\w.:-]*$/;
 export const programPathPattern = /^(\/[\w.+@-]+){1,32}$/;
 export const fingerprintPattern = /^[0-9a-f]{64}$/;
 
@@ -57,7 +60,18 @@ export const siteSettings = {
     programPathPattern,
     'the absolute path of a program, without arguments',
   ),
-  'acme.dnsSecret': text('acmeDnsSecret', /^\w[\w.:-]*$/, 'the name of a secret'),
+  'acme.dnsSecret': text('acmeDnsSecret', secretPattern, 'the name of a secret'),
+  'dns.records': text('dnsRecords', /^on$/, 'on'),
+  'dns.secret': text('dnsSecret', secretPattern, 'the name of a secret'),
+  'dns.ttl': {
+    field: 'dnsTtl',
+    words: 'a number of seconds or a duration, from 1s to 1d',
+    read: (words) => {
+      const seconds = (parseDuration(words.join(' ').replace(/^\d+$/, '$&s')) ?? 0) / 1_000;
+      return isTtl(seconds) ? seconds : null;
+    },
+    isGood: isTtl,
+  },
   'lb.trust': {
     field: 'trust',
     words: `at most ${trustedMax} entries, each ${networkHint}`,
@@ -72,6 +86,10 @@ export const siteSettings = {
 
 export type SiteSettingKey = keyof typeof siteSettings;
 export const siteSettingKeys = Object.keys(siteSettings) as readonly SiteSettingKey[];
+
+function isTtl(value: LeafValue): boolean {
+  return Number.isInteger(value) && Number(value) >= 1 && Number(value) <= ttlSecondsMax;
+}
 
 function areNetworks(value: LeafValue): boolean {
   return (

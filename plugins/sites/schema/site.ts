@@ -60,6 +60,12 @@ export interface SiteSettings {
   readonly acmeDnsHook?: string;
   /** The secret whose KEY=value lines that program gets as environment variables. */
   readonly acmeDnsSecret?: string;
+  /** Set if Trellis keeps the A and AAAA records of sites up to date. */
+  readonly dnsRecords?: 'on';
+  /** The secret with the credentials for those records. Defaults to `acmeDnsSecret`. */
+  readonly dnsSecret?: string;
+  /** Their TTL in seconds. */
+  readonly dnsTtl?: number;
   /** The networks of proxies that are trusted to report the client's address. */
   readonly trust?: readonly string[];
   /** By host, the path of an administrator's own haproxy configuration that the load balancer also serves. */

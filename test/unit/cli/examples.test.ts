@@ -63,6 +63,8 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   // No issuer is set. page/single-sign-on runs these commands with one.
   [/^oidc map/, 'CONFLICT'],
   [/^oidc unmap/, 'NOT_FOUND'],
+  // Simulated hosts have no load balancer that could update DNS records.
+  [/^site take-over/, 'CONFLICT'],
   [/^task (log|stop)/, 'NOT_FOUND'],
   // Simulated engines have no registry.
   [/^image (outdated|update)/, 1],
