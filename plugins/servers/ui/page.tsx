@@ -55,6 +55,15 @@ const groups = [
     { range: 'The ports that services are allocated, such as 30000-30999' },
   ],
   ['dns', 'DNS', serverKeys],
+  [
+    'dns',
+    'Records for sites',
+    {
+      records: 'Enter on to keep the records of sites pointing to their working load balancers',
+      secret: "The secret with the DNS provider's credentials, if it differs from acme.dnsSecret",
+      ttl: "In seconds; the default is 30, or the provider's minimum",
+    },
+  ],
   ['time', 'Time', serverKeys],
   ['mail', 'Mail relay', serverKeys],
   [
@@ -81,8 +90,10 @@ export default function Network() {
       {addresses.data !== null && <Addresses rows={addresses.data} />}
       {env !== null &&
         groups.map(([group, title, keys]) => (
-          <Card key={group} title={title}>
-            <Hosts hosts={servers?.find(({ kind }) => kind === group)?.hosts ?? []} />
+          <Card key={title} title={title}>
+            {'upstream' in keys && (
+              <Hosts hosts={servers?.find(({ kind }) => kind === group)?.hosts ?? []} />
+            )}
             <Table label={`${title} settings`} rows={Object.entries(keys)}>
               {([key, hint]) => {
                 const name = `${group}.${key}` as Setting['name'];

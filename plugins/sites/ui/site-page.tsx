@@ -4,12 +4,12 @@ import {
   formatDnsStatus,
   formatRejectedResponse,
 } from '../operations/format.ts';
-import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
+import type { CertificateRow, NameInDns, SiteDetails } from '../operations/site-answers.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { at, go } from '../../../daemon/ui/route.ts';
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { ActionButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge, MessageText, Reason, StatusIcon } from '../../../daemon/ui/parts/status.tsx';
 import { Card, ListTable, PageHead, Table } from '../../../daemon/ui/parts/page.tsx';
@@ -22,6 +22,8 @@ const pollIntervalMs = 3_000;
 const tones: Readonly<Record<string, Tone>> = {
   serving: 'ok',
   valid: 'ok',
+  ok: 'ok',
+  foreign: 'warn',
   coming: 'busy',
   waiting: 'busy',
   partly: 'warn',
@@ -132,12 +134,11 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
       <Table label="DNS" rows={names} by="name">
         {(one) => ({
           Domain: <b>{one.name}</b>,
-          Status: one.isRight ? (
-            <Badge tone={tone('valid')} label="OK" />
-          ) : (
-            <Badge tone="warn" label="Check DNS" />
-          ),
-          Details: formatDnsStatus(one),
+          Status: <DnsBadge of={one} tone={tone} />,
+          Details: <MessageText text={formatDnsStatus(one)} />,
+          ...(one.managed && {
+            Actions: one.managed.state === 'foreign' && <AdminAction {...takeOver(one.name)} />,
+          }),
         })}
       </Table>
       <Table label="Certificates" rows={certificates} by="name">
@@ -152,6 +153,26 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
       </Table>
     </Card>
   );
+}
+
+function DnsBadge({ of, tone }: Pick<PartProps, 'tone'> & { readonly of: NameInDns }) {
+  const state = of.managed?.state ?? (of.isRight ? 'ok' : null);
+  if (state === null) return <Badge tone="warn" label="Check DNS" />;
+  return <Badge tone={tone(state)} label={state === 'ok' ? 'OK' : statusLabel(state)} />;
+}
+
+function takeOver(domain: string): Action {
+  return {
+    title: `Take over the DNS records of ${domain}`,
+    call: 'site/take-over',
+    params: { domain },
+    about: [
+      'Trellis will then update these records. The previous records cannot be restored with undo.',
+    ],
+    isToldInLines: true,
+    word: 'Take over',
+    done: `Trellis now updates the DNS records of ${domain}`,
+  };
 }
 
 function remove(site: string): Action {
