@@ -131,6 +131,19 @@ describe("the DNS hook's secret", () => {
     await expect(apply(shop, { prune: true })).rejects.toThrow('dnsSecret off');
   });
 
+  test('goes to all load balancers of domains while it is used for their records', async () => {
+    const sites = '{ a.test: { service: shop, tls: off }, ":5000": { service: shop, lb: db } }';
+    await put('dns', 'CF_API_TOKEN=x');
+    await run('env/set', { key: 'dns.secret', value: 'dns' });
+    await apply(`${shop}\nsites: ${sites}`);
+    expect(hostsWith('dns')).toEqual([]);
+    await run('env/set', { key: 'dns.records', value: 'on' });
+    expect(hostsWith('dns')).toEqual(['h4']);
+    await expect(run('secret/rm', { names: ['dns'], force: true })).rejects.toThrow(
+      'dns.secret off',
+    );
+  });
+
   test('needs feature level 7, unlike the other certificate settings', () => {
     const levelOf = (pointer: string): number | undefined =>
       levelOfPuts([{ object: 'settings', pointer, value: 'x' }], node.doc)?.level;
