@@ -35,6 +35,7 @@ import { upgradeBenches } from './upgrade.ts';
 import { webPageFamily } from './web-page.ts';
 import { secretBenches } from './secrets.ts';
 import { addressBenches } from './address.ts';
+import { threeSitesBenches } from './three-sites.ts';
 import { monitoringBenches } from './monitoring.ts';
 import { taskBenches } from './tasks.ts';
 import { environmentFamily } from './environments.ts';
@@ -72,6 +73,7 @@ const families: readonly BenchGroup[] = [
   backupBenches,
   registryBenches,
   addressBenches,
+  threeSitesBenches,
   networkBenches,
   capacityBenches,
   metalBenches,

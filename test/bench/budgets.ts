@@ -395,6 +395,18 @@ export const budgets: readonly Budget[] = [
     budget: "nothing lost; the database's own stop and start plus 1.5 s",
   },
   {
+    id: 'site-failover',
+    what: 'from cutting off the site of a database until its domain answers again',
+    unit: 's',
+    budget: 'the TTL of 30 s',
+  },
+  {
+    id: 'growth-cpu',
+    what: "the primary's CPU time per write on six hosts",
+    unit: 'ms',
+    budget: 'within 10% of three hosts',
+  },
+  {
     id: 'release-failover',
     what: 'database failover, compared with the last release',
     unit: 's',

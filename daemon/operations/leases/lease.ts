@@ -56,6 +56,7 @@ import { reportStep } from '../progress.ts';
 import { waitAtMost } from '../until.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { copyForMove, makeCopy, type CopyForMove } from './copy-for-move.ts';
+import { storageFactOf } from '../../exclusive/storage-facts.ts';
 
 export const leaseOperations: readonly Operation[] = [
   handle(commands['lease ls'], (context, given) => list(leaseWorld(context, given))),
@@ -158,15 +159,23 @@ async function switchOver(
   });
 }
 
-const listedWaitMsMax = 3_000;
+const listedWaitMsMax = 10_000;
 
+/** Waits for a target that has all data and is about to be listed by the guard process and the voters, as after `host undrain`. */
 async function waitUntilListed(
   context: OperationContext,
   subject: LeaseSubject,
   to: string,
 ): Promise<void> {
-  const { id } = findHost(nodeOf(context), to);
-  const isListed = (): true | null => !isNewCandidate(leaseWorld(context, {}), subject, id) || null;
+  const target = findHost(nodeOf(context), to);
+  const isListed = (): true | null => {
+    const world = leaseWorld(context, {});
+    if (isNewCandidate(world, subject, target.id)) return null;
+    const copy = storageFactOf(world.node, target)?.storage.find(
+      ({ name }) => name === subject.storage,
+    );
+    return copy?.state === 'replica' && !copy.isInSync && copy.lagMs === 0 ? null : true;
+  };
   if (isListed() === null) await waitAtMost(context, listedWaitMsMax, isListed);
 }
 
