@@ -60,7 +60,7 @@ export function readStandbys(
   if (entry === undefined) return undefined;
   const path = `${extensionKey}.copies`;
   const given = plainValue(entry.value);
-  const value = typeof given === 'object' ? '' : String(given);
+  const value = typeof given === 'string' || typeof given === 'number' ? String(given) : '';
   const standbys = value === 'all' ? value : Number(/^\d+$/.exec(value)?.[0]);
   if (!isVolume && (standbys === 'all' || (standbys >= 1 && standbys <= standbysMax)))
     return standbys;

@@ -25,7 +25,7 @@ test('several-sites', { timeout: 1_500_000 }, async ({ task }) => {
     async () => (await shop.protection())?.fatalSites?.join() === 'north',
     patiently,
   );
-  await guide.through('status', { until: /loss of site north.*\n.*witness in a third site/ });
+  await guide.through('status', { until: /loss of site north.*witness in a third site/ });
   await join(guide.through('dc=west'), 5);
   guide.save('dns.env', shop.server.secretLines().join('\n'));
   await guide.through('site dns');

@@ -32,6 +32,7 @@ import { at, go, route, setQuery } from '../route.ts';
 import type { HostNote } from '../../answers/host.ts';
 import type { Params } from '../client/api.ts';
 import { NameLink } from '../parts/links.tsx';
+import { HostSite } from './host-site.tsx';
 
 export default function HostPage({ name }: { readonly name: string }) {
   useInstancesOf({ host: name });
@@ -65,6 +66,7 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
         </span>
         <div class="buttons">
           <OperatorButton onClick={() => setQuery({ do: 'roles' })}>Roles</OperatorButton>
+          <OperatorButton opens={<HostSite host={host} />}>Site</OperatorButton>
           <ActionButton of={isDrained(state) ? undrain(name) : drain(name)}>
             {isDrained(state) ? 'Undrain' : 'Drain'}
           </ActionButton>

@@ -14,6 +14,7 @@ import { CopyButton } from '../parts/copy-button.tsx';
 import { OperatorButton, Button } from '../parts/buttons.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { Card, PageHead, Table } from '../parts/page.tsx';
+import { knownSites, siteHint } from './host-site.tsx';
 
 const pollIntervalMs = 1_500;
 
@@ -34,6 +35,7 @@ export default function InviteHost() {
 
 function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) => void }) {
   const roles = draft('invite.roles');
+  const site = draft('invite.site');
   const uses = draft('invite.uses', '1');
   const isHeld = useSignal(false);
   const isWitness = useSignal(false);
@@ -44,7 +46,8 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
     const given = { roles: splitItems(roles), uses: Number(uses.value) };
     const hold = isHeld.value && { hold: true };
     const witness = isWitness.value && { witness: true, roles: [] };
-    onMade(await callApi('invite/create', { ...given, ...hold, ...witness }));
+    const meta = site.value.trim() !== '' && { meta: { dc: site.value.trim() } };
+    onMade(await callApi('invite/create', { ...given, ...hold, ...witness, ...meta }));
   };
   return (
     <form class="card form" onSubmit={submitting(() => attempt(make))}>
@@ -62,6 +65,7 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
           text={roles}
         />
       )}
+      <Field label="Site (optional)" hint={siteHint} choices={knownSites()} text={site} />
       <label>
         Number of hosts
         <input type="number" min="1" max="1000" required {...bound(uses)} />

@@ -96,6 +96,13 @@ export function lackingLast(identity: Identity, hosts: readonly HostView[]): rea
   return hosts.toSorted((a, b) => Number(lacks(identity, a.id)) - Number(lacks(identity, b.id)));
 }
 
+function replicaAdvice({ name, role }: Storage, host: HostView): string {
+  const command = host.roles.includes(role)
+    ? `trellis lease switch ${name} --to ${host.name}`
+    : `trellis role add ${role} --host ${host.name}`;
+  return `give ${host.name} a copy with \`${command}\``;
+}
+
 /** Explains why `hosts` cannot use a repository. It advises creating one only if there has never been one. */
 export function unavailable(
   repository: RepositorySpec,
@@ -118,10 +125,7 @@ export function unavailable(
   const names = listed(hosts.map((host) => host.name));
   if (isLocal && online.length > 0) {
     const { host } = online[0]!;
-    const mayReplicate = storage?.driver === 'sync' && !host.roles.includes(storage.role);
-    const replica = mayReplicate
-      ? `give ${host.name} a replica with \`trellis role add ${storage.role} --host ${host.name}\`, or `
-      : '';
+    const replica = storage?.driver === 'sync' ? `${replicaAdvice(storage, host)}, or ` : '';
     return error(
       `repository ${name} is on ${hostNames(online)}, but not on ${names}`,
       `${replica}move or mount that same directory to ${url} on ${hosts[0]?.name}`,

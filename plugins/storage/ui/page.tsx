@@ -21,6 +21,7 @@ import { Badge, MessageText, Reason, Warning } from '../../../daemon/ui/parts/st
 import { ButtonLink, NameLink, ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
 import { DataTable, PageHead, Row, withNote } from '../../../daemon/ui/parts/page.tsx';
 import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
+import { StandbyTimeout } from './standby-timeout.tsx';
 
 /** The polling interval. The live stream does not include the replication status. */
 const pollIntervalMs = 10_000;
@@ -36,6 +37,7 @@ export default function Storage() {
         {rows !== null && rows.length > 0 && (
           <Filter label="Filter storage" hint="name, path, host, service" />
         )}
+        <OperatorButton opens={<StandbyTimeout />}>Standby timeout…</OperatorButton>
       </PageHead>
       {rows?.length === 0 && <None />}
       {shown.map((row) => (
@@ -155,6 +157,25 @@ function StorageActions({ row, onVerified }: StorageActionsProps) {
       {row.driver === 'iscsi' && <ButtonLink href={at(['pools'])}>View pools</ButtonLink>}
       {row.method !== undefined && <ActionButton of={verify}>Verify…</ActionButton>}
       {row.method !== undefined && <ActionButton of={convert}>Convert to {to}…</ActionButton>}
+      {held !== undefined && row.driver === 'sync' && (
+        <Menu
+          label={`Move to a host: ${name}`}
+          word="Move to…"
+          not={missingPermission('operator')}
+          entries={hosts.map(({ name: target }) => ({
+            word: row.hosts.some(({ host }) => host === target)
+              ? target
+              : `${target} (needs a copy)`,
+            act: {
+              title: `Move ${name} to ${target}`,
+              call: 'lease/switch',
+              params: { name: held.title, to: target },
+              word: `Move to ${target}`,
+              done: `Moved ${name} to ${target}`,
+            },
+          }))}
+        />
+      )}
       <Menu
         label={`Initialize on a host: ${name}`}
         word="Initialize on…"

@@ -142,9 +142,8 @@ test('reads `copies` as the number of standbys', () => {
     ['"2"', 2],
     ['all', 'all'],
   ] as const)
-    expect(withCopies(`copies: ${copies}`).storage['my-shop1']).toMatchObject({
-      driver: 'sync',
-      standbys,
+    expect(withCopies(`copies: ${copies}`).storage).toMatchObject({
+      'my-shop1': { driver: 'sync', standbys },
     });
   for (const copies of ['7', '-1', '1.5', 'two', '[2]'])
     expect(withCopies(`copies: ${copies}`).errors[0]).toContain('from 0 to 6, or all');
