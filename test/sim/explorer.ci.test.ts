@@ -9,14 +9,20 @@ import { SimulatorThread, type Job } from './machines/thread.ts';
 const thread = new SimulatorThread();
 afterAll(() => thread[Symbol.asyncDispose]());
 
-const known = ['sequences.txt', 'simulated-sequences.txt', 'deployment-sequences.txt'].flatMap(
-  (name) => parseSequences(readFileSync(new URL(`../explorer/${name}`, import.meta.url), 'utf8')),
+const known = [
+  'sequences.txt',
+  'simulated-sequences.txt',
+  'deployment-sequences.txt',
+  'growth-sequences.txt',
+].flatMap((name) =>
+  parseSequences(readFileSync(new URL(`../explorer/${name}`, import.meta.url), 'utf8')),
 );
 const range = (from: number, length: number): readonly number[] =>
   Array.from({ length }, (_, index) => from + index);
 const seeds = [
   ...range(1, testSize({ quick: 10, full: 500 })),
   ...range(10_000, testSize({ quick: 3, full: 40 })),
+  ...range(20_200, testSize({ quick: 3, full: 40 })),
 ];
 
 async function expectToPass(job: Job): Promise<void> {

@@ -186,6 +186,7 @@ export class ThreeSites {
 
   /** Returns the acknowledged writes that the database lacks, except for those that an earlier call returned. */
   async newlyLost(through: LocalHost): Promise<readonly Write[]> {
+    await this.#cluster.login(through.index);
     const acknowledged = this.acknowledged();
     const query = [
       'trellis',
