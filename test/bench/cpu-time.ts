@@ -13,7 +13,8 @@ export function cpuSecondsOf(hosts: readonly LocalHost[]): CpuSeconds {
   for (const { rootPath } of hosts) {
     const read = (pid: string, file: string): string =>
       unlessGone(() => readFileSync(`${rootPath}/proc/${pid}/${file}`, 'utf8'), '');
-    const isOwn = (pid: string): boolean => /(daemon|guard)\.mjs/.test(read(pid, 'cmdline'));
+    const isOwn = (pid: string): boolean =>
+      /(daemon|guard)\.mjs|\.ts\0(daemon|guard)\b|guard\/main\.ts/.test(read(pid, 'cmdline'));
     for (const pid of readdirSync(`${rootPath}/proc`).filter((name) => /^\d+$/.test(name))) {
       const [name = '', rest = ''] = read(pid, 'stat').split(') ');
       const fields = rest.split(' ');

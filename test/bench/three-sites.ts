@@ -56,7 +56,7 @@ async function measure(
   context.report('growth-cpu', {
     ours: onSix,
     peers: { 'three hosts': onThree, 'six copies': figureOf(await cpuPerWrite(6)) },
-    ok: isWithin(onSix, 1.1 * (onThree.median ?? 0)),
+    ok: onSix.min !== 0 && isWithin(onSix, 1.1 * (onThree.median ?? 0)),
   });
 }
 

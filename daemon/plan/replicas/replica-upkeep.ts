@@ -38,6 +38,7 @@ export function upkeepIntervalMs(inputs: PlanInputs): number {
     const { hosts, isNew, requested, lacks } = inputs.replicaHosts?.[storage.id] ?? {};
     if (hosts === undefined) continue;
     const hasSurplus =
+      lacks !== 'room' &&
       hosts.filter((id) => alive.has(id)).length > 1 + wantedStandbys(storage, inputs);
     if (isNew === true || requested !== undefined || lacks === 'turn' || hasSurplus)
       return busyIntervalMs;

@@ -162,20 +162,16 @@ export class StorageCopies {
   }
 
   #isSuitable(host: PlanHost, ledger: CopyLedger): boolean {
-    const { storage, report } = this.#input;
     if (this.#view.refusal(host) !== null) return false;
-    if (!this.#members.has(host.id))
-      return (
-        host.isAlive &&
-        host.withheld === undefined &&
-        ledger.hasRoom(host.id, storage, report.bytes)
-      );
-    const copy = report.copies.get(host.id);
-    const hasNoRoom =
-      copy?.hasFailed === true &&
-      !copy.isComplete &&
-      !ledger.hasRoom(host.id, storage, report.bytes);
-    return !this.#input.isLost(host.id) && copy?.isDiskFull !== true && !hasNoRoom;
+    if (!this.#members.has(host.id) && (!host.isAlive || host.withheld !== undefined)) return false;
+    return !this.#input.isLost(host.id) && !this.#isFull(host.id, ledger);
+  }
+
+  #isFull(host: HostId, ledger: CopyLedger): boolean {
+    const { storage, report } = this.#input;
+    const copy = report.copies.get(host);
+    const needsRoom = !this.#members.has(host) || (copy?.hasFailed === true && !copy.isComplete);
+    return copy?.isDiskFull === true || (needsRoom && !ledger.hasRoom(host, storage, report.bytes));
   }
 
   /** Returns false if the copy has to wait for its turn. */
@@ -191,7 +187,7 @@ export class StorageCopies {
 
   /**
    * A dead host stays listed, so that it gives up its role as a primary and quarantines any lost writes when it returns.
-   * An incomplete copy protects nothing, so it need not wait for the others.
+   * An incomplete copy protects nothing, so it need not wait for the others, unless it failed: its host would be chosen again.
    */
   #removeOthers(chosen: readonly PlanHost[]): void {
     const { holder, copies } = this.#input.report;
@@ -202,13 +198,14 @@ export class StorageCopies {
       const copy = copies.get(id);
       if (copy === undefined || copy.isPrimary || id === holder || !this.#isAlive(id)) continue;
       if (chosen.some((host) => host.id === id)) continue;
-      if (areReady || !copy.hasFiles) this.#members.delete(id);
+      if (areReady || !(copy.hasFiles || copy.isDiskFull || copy.hasFailed))
+        this.#members.delete(id);
     }
   }
 
   /** Whether a copy is missing or unusable, and a host could have it if it had more free space. */
   #lacksRoom(chosen: readonly PlanHost[], ledger: CopyLedger): boolean {
-    const { storage, count, report } = this.#input;
+    const { count, report } = this.#input;
     if (this.#able.length <= count) return false;
     if (
       chosen.filter((host) => host.id === report.holder || this.#isSuitable(host, ledger)).length >=
@@ -217,10 +214,10 @@ export class StorageCopies {
       return false;
     return this.#able.some(
       (host) =>
-        !this.#members.has(host.id) &&
+        host.id !== report.holder &&
         host.isAlive &&
         this.#view.refusal(host) === null &&
-        !ledger.hasRoom(host.id, storage, report.bytes),
+        this.#isFull(host.id, ledger),
     );
   }
 }
