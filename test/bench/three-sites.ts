@@ -1,4 +1,5 @@
 /** Measures what a write costs the primary as a cluster grows from three hosts to six, and the outage when a site is cut off. */
+import { setTimeout } from 'node:timers/promises';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { siteNames, sites, ThreeSites, type SiteCut } from '../testbed/three-sites.ts';
@@ -6,7 +7,7 @@ import type { BenchContext, BenchGroup } from './context.ts';
 import { cpuSecondsOf } from './cpu-time.ts';
 import { figureOf, formatRange, isWithin } from './row.ts';
 
-const writesPerRound = 60;
+const [roundMs, settleMs] = [12_000, 3_000];
 const ttlSeconds = 30;
 
 export const threeSitesBenches: BenchGroup = {
@@ -60,12 +61,17 @@ async function measure(
   });
 }
 
+/** Subtracts what the primary uses in the same time without writes. */
 async function cpuMsPerWrite(shop: ThreeSites): Promise<number> {
   const primary = (await shop.copies()).slice(0, 1);
-  const [writes, { own }] = [shop.acknowledged().length, cpuSecondsOf(primary)];
-  const written = (): number => shop.acknowledged().length - writes;
-  await eventually(() => written() >= writesPerRound, { withinMs: 120_000, everyMs: 250 });
-  return (1_000 * (cpuSecondsOf(primary).own - own)) / written();
+  const cpuMs = async (): Promise<number> => {
+    const { own } = cpuSecondsOf(primary);
+    await setTimeout(roundMs);
+    return 1_000 * (cpuSecondsOf(primary).own - own);
+  };
+  const idleMs = await shop.withoutWrites(() => setTimeout(settleMs).then(cpuMs));
+  const writes = shop.acknowledged().length;
+  return ((await cpuMs()) - idleMs) / (shop.acknowledged().length - writes);
 }
 
 async function measureCuts(context: BenchContext, shop: ThreeSites): Promise<void> {

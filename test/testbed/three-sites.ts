@@ -46,9 +46,9 @@ while (my $client = $server->accept) {
   print $client 'HTTP/1.0 ', $failed ? 500 : 200, " -\r\nContent-Length: 0\r\n\r\n";
 }`;
 
-/** Looks the domain up for every request, so its times include no TTL. */
+/** Writes twice a second. It looks the domain up for every request, so its times include no TTL. */
 const client = String.raw`for id in $(seq 100000); do
-  curl -fsm 2 "shop.test/$id" && date "+$id %s%3N"; sleep 0.2; done`;
+  sleep 0.5 & curl -fsm 2 "shop.test/$id" && date "+$id %s%3N"; wait; done`;
 
 const patiently = { withinMs: 240_000, everyMs: 500 };
 
@@ -104,6 +104,15 @@ export class ThreeSites {
   async startClient(): Promise<void> {
     this.#writer = await this.#outside.spawn(['sh', '-c', client], { label: 'writer' });
     await this.#untilServedSince(Date.now());
+  }
+
+  async withoutWrites<T>(work: () => Promise<T>): Promise<T> {
+    await this.#writer?.signal('STOP');
+    try {
+      return await work();
+    } finally {
+      await this.#writer?.signal('CONT');
+    }
   }
 
   acknowledged(): readonly Write[] {
