@@ -11,3 +11,8 @@ export function failureDomainOf({
 }): string {
   return failureDomainKeys.map((key) => meta[key] ?? '').find((value) => value !== '') ?? '';
 }
+
+/** Whether voters are spread over sites. A host with a release before level 9 would keep undoing that. */
+export function maySpreadVoters(hosts: readonly { readonly level?: number }[]): boolean {
+  return hosts.every(({ level = 0 }) => level >= 9);
+}

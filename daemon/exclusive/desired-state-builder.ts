@@ -25,7 +25,7 @@ import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { envMembers } from './members.ts';
 import { leaseFactsOf } from './reported-leases.ts';
 import type { Reason } from '../../crdt/reason.ts';
-import { failureDomainOf } from '../../crdt/failure-domains.ts';
+import { failureDomainOf, maySpreadVoters } from '../../crdt/failure-domains.ts';
 
 export interface DesiredStateBuilderParts {
   readonly member: LocalMember;
@@ -189,7 +189,13 @@ export class DesiredStateBuilder {
     const current = link.status()?.chosen?.config.voters;
     if (current === undefined) return null;
     const hosts = this.#voterHosts(current, clock.monotonicMs());
-    return nextWanted({ hosts, current, operatorChoice: member.node.envView().voters });
+    const keepsMajority = !maySpreadVoters(envMembers(member.node));
+    return nextWanted({
+      hosts,
+      current,
+      operatorChoice: member.node.envView().voters,
+      keepsMajority,
+    });
   }
 
   /** Collects what is needed to choose voters among the environment's hosts, and tracks how long each has been dead. */

@@ -1,5 +1,5 @@
 /** The rules for the loss of a whole site. A host whose metadata names no site may be in any, so it is lost with each. */
-import { failureDomainOf } from '../../../crdt/failure-domains.ts';
+import { failureDomainOf, maySpreadVoters } from '../../../crdt/failure-domains.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
@@ -82,6 +82,8 @@ export class SiteLoss {
         because,
         remedy: 'add a witness in a third site with `trellis invite --witness --meta dc=NAME`',
       };
+    if (!maySpreadVoters(inputs.hosts))
+      return { code, because, remedy: 'upgrade all hosts with `trellis upgrade`' };
     return world.view.voters === null
       ? {
           code,

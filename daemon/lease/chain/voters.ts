@@ -48,6 +48,8 @@ export interface VoterInput {
   readonly current: readonly HostId[];
   /** The voters that an operator selected, or null for automatic selection. Hosts that have left are ignored. */
   readonly operatorChoice: readonly HostId[] | null;
+  /** Set to let a site keep its majority. */
+  readonly keepsMajority?: boolean;
 }
 
 /**
@@ -82,7 +84,7 @@ export function chooseVoters(input: VoterInput): readonly HostId[] {
   const { operatorChoice } = input;
   const chosen =
     operatorChoice === null
-      ? selectAutomatically(members, current)
+      ? selectAutomatically(members, current, input.keepsMajority === true)
       : applyOperatorChoice(members, current, operatorChoice);
   return chosen.length === 0 ? current : chosen.toSorted(compareText);
 }
@@ -122,12 +124,16 @@ function withoutStateLossVoter(
   return first === undefined || !isEnough ? null : current.filter((host) => host !== first.host);
 }
 
-function selectAutomatically(members: readonly VoterHost[], current: readonly HostId[]): HostId[] {
+function selectAutomatically(
+  members: readonly VoterHost[],
+  current: readonly HostId[],
+  keepsMajority: boolean,
+): HostId[] {
   const able = members.filter(({ isNever, isMute }) => !isNever && !isMute);
   const isVoter = ({ host }: VoterHost) => current.includes(host);
   const kept = able.filter((host) => isVoter(host) && !isLost(host));
   const fresh = able.filter((host) => !isVoter(host) && host.deadForMs === null);
-  const size = sizeOf([...kept, ...fresh], voterCount(able.length));
+  const size = sizeOf(keepsMajority ? [] : [...kept, ...fresh], voterCount(able.length));
   const picked = pick([], size.count === 1 ? busiest(kept) : kept, size);
   const withFresh = pick(picked, fresh, size);
   // Keep dead voters if no host can replace them, because they may come back and vote again.

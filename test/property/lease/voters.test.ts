@@ -142,6 +142,8 @@ describe('voter selection', () => {
     const chosen = chooseVoters({ hosts, current, operatorChoice: null });
     expect(chosen.filter((host) => !current.includes(host))).toEqual([hostOf(4)]);
     expect(chosen).toHaveLength(5);
+    const mixed = { hosts, current, operatorChoice: null, keepsMajority: true };
+    expect(chooseVoters(mixed)).toEqual(current);
   });
 
   test('never adds a dead host or one without a guard, even if an operator selected it', () => {
