@@ -315,6 +315,9 @@ export class Membership {
   }
 
   #onProbeFailed(target: NodeId, silent: readonly NodeId[], nowMs: number): void {
+    // Many hosts may have failed together, as with a site. The slow rounds of a node left alone would take minutes.
+    for (const helper of silent.flatMap((id) => this.#table.get(id) ?? []))
+      if (helper.status === 'alive') this.#probe(helper, nowMs);
     const member = this.#table.get(target);
     if (member === undefined || !isLive(member) || this.#mayBeConnecting(member, nowMs)) return;
     this.#options.log.debug('membership.probe-failed', {
@@ -324,9 +327,6 @@ export class Membership {
     this.#table.accuse(member, nowMs);
     // Probe a suspect continuously to give it every chance to respond.
     this.#probe(member, nowMs);
-    // Many hosts may have failed together, as with a site. The slow rounds of a node left alone would take minutes.
-    for (const helper of silent.flatMap((id) => this.#table.get(id) ?? []))
-      if (helper.status === 'alive') this.#probe(helper, nowMs);
   }
 
   /**
