@@ -27,6 +27,7 @@ import type { PlanAnswer } from '../../answers/edit.ts';
 import { runningInstances, runningRevisions, withFirstStarts } from '../state/live-instances.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
 import { pathClashWarnings, roleNameWarnings } from '../../plan/explain/role-rules.ts';
+import { fewerCopiesWarnings } from '../../plan/replicas/copy-warnings.ts';
 
 const planIdChars = 12;
 
@@ -74,6 +75,7 @@ export function propose(
   const warnings = [
     ...plan.warnings,
     ...pinWarnings(inputs, previous),
+    ...fewerCopiesWarnings(inputs, previous),
     ...twoHostWarnings(inputs, plan.placements),
     ...roleNameWarnings(inputs, previous, node.environments()),
     ...pathClashWarnings(inputs, previous),

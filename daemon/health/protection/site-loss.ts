@@ -69,6 +69,13 @@ export class SiteLoss {
         because: 'the other voters that are online are no quorum',
         remedy: `bring ${listed(offline)} back online`,
       };
+    if (all.length < voters.length)
+      return {
+        code,
+        kind: 'preparing',
+        because: 'the voters are changing',
+        remedy: 'see `trellis env show`',
+      };
     const inside = all.filter((host) => failureDomainOf(host) === site).length;
     const unlabeled = voters.length - inside >= needed ? unlabeledCause(all) : null;
     if (unlabeled !== null) return unlabeled;

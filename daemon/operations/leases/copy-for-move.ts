@@ -60,7 +60,7 @@ export function copyForMove(
       `a copy of ${storage.name} needs ${formatBytes(bytes)}, but it has ${formatBytes(free)} available`,
     );
   const size = Math.max(0, ...reportsOn(node, storage).map(({ row }) => row?.bytes ?? 0));
-  const line = `copy the data of ${storage.name} (${formatBytes(size)}) to ${target.name} while it keeps running; another standby then gives up its copy`;
+  const line = `copy the data of ${storage.name} (${formatBytes(size)}) to ${target.name} while it keeps running; after the move, one other host gives up its copy`;
   return { storage, target, line };
 }
 

@@ -50,13 +50,11 @@ import { editAndPlan } from '../planning/planning.ts';
 import { leaseCommands as commands } from '../../commands/core/leases.ts';
 import { handle } from '../handle.ts';
 import { callOf } from '../../commands/call.ts';
-import { listed } from '../../../crdt/listed.ts';
-import { activeRollouts } from '../../health/services/rollout-progress.ts';
-import { reportStep } from '../progress.ts';
 import { waitAtMost } from '../until.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { copyForMove, makeCopy, type CopyForMove } from './copy-for-move.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
+import { waitForRollouts } from '../services/wait-for-rollouts.ts';
 
 export const leaseOperations: readonly Operation[] = [
   handle(commands['lease ls'], (context, given) => list(leaseWorld(context, given))),
@@ -341,26 +339,4 @@ function setFrozen(
       value: action === 'freeze' ? true : null,
     })),
   });
-}
-
-/** The move goes ahead after this time, because it may be the way out of a stalled rollout. */
-const rolloutWaitMsMax = 60_000;
-
-/**
- * Lets a planned move wait for the rollouts of its services. A standby keeps the previous version until the new one has
- * proved to work, so it could start recreating its containers just after the holder has stopped.
- */
-async function waitForRollouts(
-  context: OperationContext,
-  services: readonly string[],
-): Promise<void> {
-  const updating = (): readonly string[] =>
-    [...activeRollouts(nodeOf(context)).values()].flatMap(({ service, state, isHeld }) => {
-      const isOpen = state === 'going' || (state === 'waiting' && isHeld !== true);
-      return isOpen && services.includes(service) ? service : [];
-    });
-  const found = updating();
-  if (found.length === 0) return;
-  reportStep(context, `waiting up to a minute for the rollout of ${listed(found)}`);
-  await waitAtMost(context, rolloutWaitMsMax, () => updating().length === 0 || null);
 }

@@ -15,6 +15,7 @@ import { keyOf } from '../placement/order.ts';
 import { idleReason } from '../placement/eligibility.ts';
 import { formatMoves } from '../placement/rebalancing.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { failureDomainOf } from '../../../crdt/failure-domains.ts';
 
 export interface Recommendation {
   readonly text: string;
@@ -57,7 +58,7 @@ export function adviceToRemoveHost(
   const hasEnough = now.inputs.roles
     .filter(({ name }) => host.roles.includes(name))
     .every(({ name, minHosts }) => availableHosts(inputs, name).length >= Math.max(1, minHosts));
-  if (!hasEnough) return null;
+  if (!hasEnough || isNeededForFailover(now.inputs, host)) return null;
   const plan = makePlan(inputs);
   const isWorse =
     plan.placements.length < now.plan.placements.length - countPerHost(now, host.id) ||
@@ -67,6 +68,15 @@ export function adviceToRemoveHost(
   if (isWorse || !hasSpareCapacity({ inputs, plan }, host)) return null;
   const text = `${host.name} is not needed: the other hosts can run all of its instances and still have 20% of their CPU and memory free`;
   return { text, command: `trellis host remove ${host.name} --drain` };
+}
+
+/** Whether a host has one of the few copies of a storage, or is the only host of its site. */
+function isNeededForFailover({ hosts, replicaHosts = {} }: PlanInputs, host: PlanHost): boolean {
+  const site = failureDomainOf(host);
+  return (
+    Object.values(replicaHosts).some((one) => one.hosts?.includes(host.id)) ||
+    (site !== '' && hosts.filter((one) => failureDomainOf(one) === site).length === 1)
+  );
 }
 
 function availableHosts({ hosts }: PlanInputs, role: string): readonly PlanHost[] {

@@ -129,7 +129,9 @@ export class StorageCopies {
   }
 
   #choose(ledger: CopyLedger, requested: PlanHost | undefined): readonly PlanHost[] {
-    const { subject, storage, count, report } = this.#input;
+    const { subject, storage, report } = this.#input;
+    // The target of a move is an additional copy until it is the primary.
+    const count = this.#input.count + (requested === undefined ? 0 : 1);
     const primary =
       report.holder ?? (this.#members.size === 0 ? this.#input.firstHost() : undefined);
     const suitable = this.#able.filter((host) => this.#isSuitable(host, ledger));

@@ -49,6 +49,7 @@ export class DnsManager {
   #term: Term | null = null;
   #obstacle = '';
   #competeAtMs = -Infinity;
+  #installAtMs = -Infinity;
   #handOverAtMs = -Infinity;
   #onlineCount = 0;
   #confirmedAtMs = -Infinity;
@@ -146,8 +147,10 @@ export class DnsManager {
 
   #compete(secret: string): void {
     const credentials = this.#readCredentials();
-    this.#obstacle = 'fault' in credentials ? credentials.fault : '';
-    if ('fault' in credentials) return;
+    if ('fault' in credentials) {
+      this.#obstacle = credentials.fault;
+      return;
+    }
     const term = (this.#term = { ending: new AbortController(), secret });
     this.#parts.timers.once(() => this.#run(term, credentials).finally(() => (this.#term = null)));
   }
@@ -155,18 +158,25 @@ export class DnsManager {
   async #run(term: Term, credentials: DnsCredentials): Promise<void> {
     const { node, withLease } = this.#parts;
     const options = { title: 'DNS records', waitMs: leaseWaitMs, signal: term.ending.signal };
-    let pauseMs = installAgainMs;
     try {
       // Installing takes too long to wait until another host has failed.
-      if (credentials.provider === 'RFC 2136') await requireProgram(nsupdateProgram);
-      pauseMs = yieldMs;
+      if (credentials.provider === 'RFC 2136') await this.#requireNsupdate();
+      this.#obstacle = '';
       const lease = jobLeaseOf(node.env, 'dns-records');
       await withLease(lease, options, (hold) => this.#lead(term, credentials, hold));
     } catch (error) {
       if (term.ending.signal.aborted || asClusterError(error).code === 'LEASE_BUSY') return;
       this.#obstacle = reasonOf(error);
-      this.#pause(pauseMs);
+      this.#pause(yieldMs);
     }
+  }
+
+  /** Runs the package manager only rarely, but notices a manual installation at once. */
+  async #requireNsupdate(): Promise<void> {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const mayInstall = nowMs >= this.#installAtMs;
+    if (mayInstall) this.#installAtMs = nowMs + installAgainMs;
+    await requireProgram(nsupdateProgram, { mayInstall });
   }
 
   async #lead(term: Term, credentials: DnsCredentials, hold: Hold): Promise<void> {

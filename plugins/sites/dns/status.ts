@@ -44,7 +44,7 @@ export function updatingHost(node: NodeOfSites): {
   const hindered = reports.find(({ obstacle }) => obstacle !== '');
   const obstacle =
     hindered === undefined
-      ? 'no load balancer holds the lease for DNS records, which requires a quorum'
+      ? 'no load balancer holds the lease for DNS records yet, which takes up to a minute and a quorum'
       : `${hindered.host.name}: ${hindered.obstacle}`;
   return { host: null, names: [], obstacle };
 }
@@ -71,7 +71,7 @@ export function failingRecords(node: NodeOfSites): readonly Symptom[] {
   if (first?.host === null) {
     const text = `no host updates the DNS records of sites: ${first.reason}`;
     const todo =
-      'check the quorum with `trellis env show`, and the secret with `trellis secret ls`';
+      'fix that cause, or check the quorum with `trellis env show`; Trellis keeps trying';
     return [{ subject: 'all sites', text, todo }];
   }
   return names

@@ -10,6 +10,7 @@ import {
 } from '../../../daemon/health/state/live-instances.ts';
 import { pollUntil } from '../../../daemon/operations/until.ts';
 import { isJob } from '../../../daemon/plan/render/render-settings.ts';
+import { waitForRollouts } from '../../../daemon/operations/services/wait-for-rollouts.ts';
 
 /** Runs `work`, which restarts the storage's services on `host`, and waits for the instances that were ready before. */
 export async function withRestart<T>(
@@ -23,6 +24,10 @@ export async function withRestart<T>(
     return service?.follows === storage.name && service.isEnabled && !isJob(service);
   };
   const instances = (): readonly LiveInstance[] => liveInstances(node).filter(isWanted);
+  await waitForRollouts(
+    context,
+    instances().map(({ fact }) => fact.service),
+  );
   const before = instances().filter((one) => one.host.id === host.id && isInstanceReady(one.fact));
   const result = await work();
   // A report with the previous start time is from before the stop.

@@ -53,7 +53,7 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
   const reported =
     driver === 'iscsi' ? blockVolumeRows(world, name) : involvedHostRows(world, storage);
   const outage: Outage = {
-    isCutOff: driver === 'sync' && holder === null && lacksQuorum(world),
+    isCutOff: driver === 'sync' && lacksQuorum(world),
     isStalled: holder !== null && world.hosts.get(holder.host)?.liveness === 'dead',
   };
   const hosts = storage.isExclusive

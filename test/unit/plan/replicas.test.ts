@@ -17,6 +17,8 @@ import {
   sha256,
   storageOf,
 } from '../../property/plan/plan-arbitraries.ts';
+import { fewerCopiesWarnings } from '../../../daemon/plan/replicas/copy-warnings.ts';
+import { adviceToRemoveHost } from '../../../daemon/plan/explain/advice.ts';
 
 const range = (length: number) => Array.from({ length }, (_, index) => index);
 const gib = 2 ** 30;
@@ -230,4 +232,42 @@ describe('replacing a standby', () => {
     });
     expect(world.listed()).toHaveLength(3);
   });
+});
+
+test('a move within a site keeps the only standby in another site', () => {
+  const world = new World('aab', 1, { standbys: 1 }).settle();
+  const { id } = world.storage[0]!;
+  const [primary, target] = [0, 1]
+    .map(hostId)
+    .toSorted((one) => (world.listed().includes(one) ? -1 : 1));
+  world.holders.set(id, primary!);
+  world.committed = withRequestedCopy(world.committed!, id, target!);
+  expect(world.settle().sites()).toBe('aab');
+});
+
+test('warns before a lower number of standbys removes replicas', () => {
+  const world = new World('aaaaa', 1, { standbys: 'all' }).settle();
+  const warningsFor = (changes: Partial<Storage>) =>
+    fewerCopiesWarnings(
+      { ...world.committed!, storage: [{ ...world.storage[0]!, ...changes }] },
+      world.committed!,
+    );
+  expect(warningsFor({ standbys: 1 })).toEqual([
+    expect.stringMatching(/keeps 1 of its 4 standbys: .* delete/),
+  ]);
+  expect(warningsFor({ driver: 'local' })).toEqual([expect.stringContaining('quarantine')]);
+  expect(warningsFor({ standbys: 4 })).toEqual([]);
+});
+
+test('does not advise removing a standby', () => {
+  const world = new World('aaaaa').settle();
+  const makePlan = (inputs: PlanInputs) => plan(inputs, sha256);
+  const now = { inputs: world.committed!, plan: makePlan(world.committed!) };
+  const spare = world.hosts.filter((host) => adviceToRemoveHost(now, host, makePlan) !== null);
+  expect(spare.map(({ id }) => id).toSorted()).toEqual(
+    world.hosts
+      .map(({ id }) => id)
+      .filter((id) => !world.listed().includes(id))
+      .toSorted(),
+  );
 });
