@@ -130,7 +130,10 @@ async function follow(run: Run, host: HostState, finding: Finding): Promise<bool
     const mustStart = result.code === 0 && first.startsWith(`lease force-active ${name} `);
     while (!client.isServed && run.cluster.nowMs() < untilMs) await run.wait(1_000);
     if (client.isServed) {
-      const missing = kept.filter((id) => client.lastReply?.writes.includes(id) !== true);
+      // A change that waited for the start may have switched the service to other data.
+      const missing = client.writes
+        .presentIn(kept)
+        .filter((id) => client.lastReply?.writes.includes(id) !== true);
       if (!mustStart || missing.length === 0) continue;
       throw fail(
         `\`${first}\` started ${name} without ${missing.join()}, which a running host has`,

@@ -7,7 +7,7 @@ import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import type { Client } from './client.ts';
 import { powerOff } from './faults.ts';
 import { outputOf } from './operator.ts';
-import { untilRecovered } from './recovery.ts';
+import { untilRecovered, servicesDown } from './recovery.ts';
 import type { Run } from './run.ts';
 import { Violation } from './state.ts';
 import type { Protection } from '../../daemon/answers/protection.ts';
@@ -33,6 +33,11 @@ export async function checkProtection(run: Run): Promise<void> {
   const hosts = isSiteLost
     ? state.members(lost.env).filter(({ site, isOn }) => isOn && site === lost.site)
     : [lost];
+  // A migration that the operator broke fails on every host.
+  const broken: string[] = [];
+  for (const { project } of affected)
+    for (const { name } of await servicesDown(run, lost.name, project.name))
+      if (name === `${project.name}-migrate`) broken.push(name);
   const names = hosts.map(({ name }) => name).join(', ');
   run.print(`${names}: power off, because the projects there are called protected`);
   run.unsettledUntilMs = Number.POSITIVE_INFINITY;
@@ -43,7 +48,7 @@ export async function checkProtection(run: Run): Promise<void> {
     const problem =
       asked === undefined
         ? 'no other host is left'
-        : await untilRecovered(run, client, asked, failoverMsMax);
+        : await untilRecovered(run, client, asked, failoverMsMax, broken);
     if (problem === null) continue;
     const status = asked === undefined ? '' : `\n${outputOf(await operator.run(asked, 'status'))}`;
     const claim = `${client.project.name} was called protected, but after the loss of ${names}`;

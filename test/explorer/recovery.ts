@@ -186,23 +186,31 @@ async function untilFirstVersion(
   return null;
 }
 
-/** Returns null once the project runs and acknowledges a write, or else what is wrong. */
+type ServiceCount = { readonly name: string; readonly running: number; readonly desired: number };
+
+export async function servicesDown(
+  run: Run,
+  host: string,
+  project: string,
+): Promise<readonly ServiceCount[]> {
+  const services = (await run.operator.query<ServiceCount[]>(host, 'service ls')) ?? [];
+  return services.filter((one) => one.name.startsWith(`${project}-`) && one.running < one.desired);
+}
+
+/** Returns null once the project runs, apart from its `broken` services, and acknowledges a write, or else what is wrong. */
 export async function untilRecovered(
   run: Run,
   client: Client,
   host: string,
   limitMs: number,
+  broken: readonly string[] = [],
 ): Promise<string | null> {
   const { name } = client.project;
   const untilMs = run.cluster.nowMs() + limitMs;
   for (;;) {
     let problem: string | null = `${name} accepts no writes`;
     if (await client.probe(true)) {
-      type Service = { name: string; running: number; desired: number };
-      const services = (await run.operator.query<Service[]>(host, 'service ls')) ?? [];
-      const down = services.find(
-        (one) => one.name.startsWith(`${name}-`) && one.running < one.desired,
-      );
+      const down = (await servicesDown(run, host, name)).find((one) => !broken.includes(one.name));
       problem =
         down === undefined
           ? client.secret.problemWith(client.lastReply?.password)
