@@ -95,7 +95,7 @@ export class Membership {
       send: (to, message) => this.#sendProbe(to, message),
       helpers: (target) => this.#helpers(target),
       isConnected: (target) => this.#table.get(target)?.isConnected ?? false,
-      onFailed: (target, silent, nowMs) => this.#onProbeFailed(target, silent, nowMs),
+      onFailed: (target, nowMs) => this.#onProbeFailed(target, nowMs),
     });
   }
 
@@ -314,10 +314,7 @@ export class Membership {
     this.#prober.start(member.id, nowMs, member.status === 'alive');
   }
 
-  #onProbeFailed(target: NodeId, silent: readonly NodeId[], nowMs: number): void {
-    // Many hosts may have failed together, as with a site. The slow rounds of a node left alone would take minutes.
-    for (const helper of silent.flatMap((id) => this.#table.get(id) ?? []))
-      if (helper.status === 'alive') this.#probe(helper, nowMs);
+  #onProbeFailed(target: NodeId, nowMs: number): void {
     const member = this.#table.get(target);
     if (member === undefined || !isLive(member) || this.#mayBeConnecting(member, nowMs)) return;
     this.#options.log.debug('membership.probe-failed', {

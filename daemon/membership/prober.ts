@@ -27,8 +27,7 @@ export interface ProberOptions {
    * immediately.
    */
   readonly isConnected: (target: NodeId) => boolean;
-  /** `silent` lists the helpers if none of them responded either. */
-  readonly onFailed: (target: NodeId, silent: readonly NodeId[], nowMs: number) => void;
+  readonly onFailed: (target: NodeId, nowMs: number) => void;
 }
 
 interface Probe {
@@ -36,7 +35,7 @@ interface Probe {
   readonly q: number;
   isIndirect: boolean;
   dueMs: number;
-  asked: readonly NodeId[];
+  asked: number;
   nacks: number;
   /** Whether the result affects this node's local health score. It does not if the target was already suspect or dead. */
   readonly affectsLocalHealth: boolean;
@@ -84,7 +83,7 @@ export class Prober {
       q: ++this.#q,
       isIndirect: false,
       dueMs: nowMs + this.#timeoutMs(),
-      asked: [],
+      asked: 0,
       nacks: 0,
       affectsLocalHealth,
     };
@@ -173,19 +172,20 @@ export class Prober {
     probe.isIndirect = true;
     if (this.#options.isConnected(probe.target))
       this.#options.send(probe.target, { k: 'ping', q: probe.q });
-    probe.asked = this.#options.helpers(probe.target);
-    for (const helper of probe.asked)
+    for (const helper of this.#options.helpers(probe.target)) {
+      probe.asked++;
       this.#options.send(helper, { k: 'ask', q: probe.q, n: probe.target });
+    }
     probe.dueMs = nowMs + this.#timeoutMs();
   }
 
   #fail(probe: Probe, nowMs: number): void {
     this.#probes.delete(probe.target);
     if (probe.affectsLocalHealth) {
-      const missing = probe.asked.length === 0 ? 1 : probe.asked.length - probe.nacks;
+      const missing = probe.asked === 0 ? 1 : probe.asked - probe.nacks;
       this.#options.health.worsen(Math.max(0, missing));
     }
-    this.#options.onFailed(probe.target, probe.nacks === 0 ? probe.asked : [], nowMs);
+    this.#options.onFailed(probe.target, nowMs);
   }
 
   #timeoutMs(): number {

@@ -119,7 +119,8 @@ export class Generator {
       projects,
     };
     // Slow seeds widen the races between hosts, and take a third less time.
-    if (seed % 5 !== 0) this.#queue.push({ kind: 'slow down' });
+    // Late timers make a daemon discard its probes, so it would take minutes to notice the loss of a whole site.
+    if (seed % 5 !== 0 && !isGrowthSeed(seed)) this.#queue.push({ kind: 'slow down' });
     // Odd seeds heal their faults while the cluster is still reacting to them.
     const settle: Step = { kind: seed % 2 === 0 ? 'check status' : 'heal all' };
     const fixedEnding = seed % 2 === 0 ? [settle] : [];
