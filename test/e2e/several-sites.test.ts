@@ -42,7 +42,7 @@ test('several-sites', { timeout: 1_500_000 }, async ({ task }) => {
     expect(cut.lostMs).toBeLessThanOrEqual(lagMsMax);
   }
 
-  // A standby is lost for good, and the primary fails as soon as another host has begun its copy.
+  // A standby fails permanently, and the primary fails as soon as another host has begun its copy.
   await guide.type('trellis env set standby-timeout 10s');
   const before = await shop.copies();
   const [primary, lost] = [

@@ -1,5 +1,5 @@
 /**
- * Runs many databases with two standbys each on simulated machines in three sites, and then loses a host for good.
+ * Runs many databases with two standbys each on simulated machines in three sites, and then powers one host off permanently.
  *
  *   node test/sim/many-projects.ts HOSTS PROJECTS
  */
