@@ -14,7 +14,11 @@ export interface PlanHooks {
   ports?(inputs: PlanInputs, settings: PluginSettings): readonly Listener[];
   render?(context: RenderContext): Partial<DesiredView>;
   /** Describes the plugin's objects that a plan changes. `before` is null if no plan was ever committed. */
-  explain?(before: PlanInputs | null, after: PlanInputs): readonly PlannedService[];
+  explain?(
+    before: PlanInputs | null,
+    after: PlanInputs,
+    settings: PluginSettings,
+  ): readonly PlannedService[];
   /** Returns why a host should get no new work for now, such as 'has not passed …'. `fact` reads that host's facts. */
   withholds?(
     inputs: PlanInputs,
@@ -22,7 +26,11 @@ export interface PlanHooks {
     fact: <Fact>(topic: Topic<Fact>) => Fact | undefined,
   ): string | undefined;
   /** Warns about the problems that a plan introduces. */
-  warnings?(before: PlanInputs | null, after: PlanInputs): readonly string[];
+  warnings?(
+    before: PlanInputs | null,
+    after: PlanInputs,
+    settings: PluginSettings,
+  ): readonly string[];
 }
 
 export function definePlanHooks(hooks: PlanHooks): PlanHooks {

@@ -18,11 +18,11 @@ export default definePlanHooks({
     })),
   render: renderBalancer,
   explain: plannedSites,
-  warnings: (before, after) => {
+  warnings: (before, after, settings) => {
     const known = new Set(before === null ? [] : siteWarnings(before));
     return [
       ...siteWarnings(after).filter((one) => !known.has(one)),
-      ...siteSideEffects(before, after),
+      ...siteSideEffects(before, after, settings),
     ];
   },
 });

@@ -39,7 +39,7 @@ async function problemOf(
   const { name } = client.project;
   const rows = await run.operator.query<StorageRow[]>(hosts[0]!, 'storage ls');
   const listed = (rows?.find((row) => row.name === name)?.hosts ?? []).flatMap(({ host, state }) =>
-    state === 'unknown' ? [] : host,
+    state === 'unknown' || state === 'absent' ? [] : host,
   );
   const complete = await hostsWithAllWrites(run, client, listed);
   if (listed.length !== copiesPerProject || complete.length !== copiesPerProject)

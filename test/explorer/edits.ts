@@ -18,6 +18,10 @@ export const edits = [
   'crashing',
   /** Only a new build of the image with a volume can declare another path. */
   'moved-volume',
+  /** These set `copies`. */
+  'one-standby',
+  'all-standbys',
+  'no-standbys',
 ] as const;
 export type Edit = (typeof edits)[number];
 

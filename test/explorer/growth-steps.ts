@@ -1,6 +1,6 @@
 /** The steps for clusters with more hosts than copies: they have standbys replaced, and take whole sites away. */
 import type { SimRandom } from '../sim/sim-random.ts';
-import type { Project } from './projects.ts';
+import { composePath, type Project } from './projects.ts';
 import { standbyTimeoutSeconds } from './setup.ts';
 import type { HostState, State } from './state.ts';
 import type { Step } from './steps.ts';
@@ -38,14 +38,16 @@ export function loseSite(state: State, project: Project, random: SimRandom): rea
   return [...cut, { kind: 'wait', seconds: random.pick([3, 14, standbyTimeoutSeconds + 20]) }];
 }
 
-/** A command that gives another host a copy, with a fault while it may still run. */
+/** A command that changes the hosts or the number of the copies, with a fault while it may still run. */
 export function changeCopies(state: State, project: Project, random: SimRandom): readonly Step[] {
   const usable = state.usable(state.envOf(project));
   const [withCopy, without] = [true, false].map((has) =>
     usable.filter(({ name }) => state.copies.includes(name) === has),
   );
   if (withCopy!.length === 0 || without!.length === 0) return [];
+  const apply = `apply -f ${composePath(project)} --no-push --yes`;
   const line = random.pick([
+    ...(project.name === 'shop' && state.setup.extras.length === 0 ? [apply] : []),
     `project move ${project.name} ${random.pick(without!).name} --yes`,
     `host drain ${random.pick(withCopy!).name} --yes`,
     `role rm main --host ${random.pick(withCopy!).name} --yes`,
@@ -55,7 +57,12 @@ export function changeCopies(state: State, project: Project, random: SimRandom):
     { kind: 'wait', seconds: random.pick([0.5, 3, 6]) },
     powerOff(random.pick(withCopy!)),
   ];
+  const edit: Step = {
+    kind: 'edit',
+    edits: [random.pick(['one-standby', 'all-standbys'] as const)],
+  };
   return [
+    ...(line === apply ? [edit] : []),
     { kind: 'command', host: random.pick(without!).name, line, isBackground: isInterrupted },
     ...(isInterrupted ? fault : []),
   ];

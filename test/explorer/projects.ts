@@ -121,6 +121,9 @@ export function filesOf(
     ...(has('secret') && { secrets: { password: { file: './password' } } }),
     'x-trellis': {
       ...settings,
+      ...(edits.includes('one-standby') && { copies: 1 }),
+      ...(edits.includes('all-standbys') && { copies: 'all' }),
+      ...(edits.includes('no-standbys') && { copies: 0 }),
       paths: { [hostFile]: 'local' },
       ...(hasWeb &&
         has('site') && {

@@ -27,7 +27,7 @@ import type { PlanAnswer } from '../../answers/edit.ts';
 import { runningInstances, runningRevisions, withFirstStarts } from '../state/live-instances.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
 import { pathClashWarnings, roleNameWarnings } from '../../plan/explain/role-rules.ts';
-import { fewerCopiesWarnings } from '../../plan/replicas/copy-warnings.ts';
+import { copyWarnings } from '../../plan/replicas/copy-warnings.ts';
 
 const planIdChars = 12;
 
@@ -75,7 +75,7 @@ export function propose(
   const warnings = [
     ...plan.warnings,
     ...pinWarnings(inputs, previous),
-    ...fewerCopiesWarnings(inputs, previous),
+    ...copyWarnings(inputs, previous),
     ...twoHostWarnings(inputs, plan.placements),
     ...roleNameWarnings(inputs, previous, node.environments()),
     ...pathClashWarnings(inputs, previous),
@@ -83,7 +83,7 @@ export function propose(
     ...incompatibleImageWarnings(inputs, previous),
     ...sharedMemoryWarnings(inputs, previous),
     ...unserved.map(({ warning }) => warning),
-    ...objectWarnings(inputs, previous),
+    ...objectWarnings(inputs, previous, view),
   ];
   const members = new Set(inputs.hosts.map((host) => host.id));
   // When predicting downtime, ignore instances that are running but not ready, because they cannot serve traffic.
@@ -93,7 +93,7 @@ export function propose(
       !unserved.some((one) => one.service === service && one.slots.includes(slot)),
   );
   const interrupts = interruptions(judge.verdicts(running), { inputs, plan });
-  const objects = plannedObjects(previous, inputs);
+  const objects = plannedObjects(previous, inputs, view);
   const summary =
     summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan), objects) + held.summary;
   const id = inputHash.slice(0, planIdChars);

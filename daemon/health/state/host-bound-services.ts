@@ -81,10 +81,12 @@ export function storageOfLease(
 }
 
 /** Explains how to make the data available on other hosts. `storage` is null for an anonymous volume. */
-export function replicationAdvice(storage: Pick<Storage, 'name'> | null): string {
+export function replicationAdvice(storage: Storage | null): string {
   if (storage === null)
     return 'to make the data movable, put it in replicated storage with `follows` and `imageVolumes: true`';
-  const { name } = storage;
+  const { name, source, isExclusive } = storage;
+  if (name === source && isExclusive)
+    return 'to make the data movable, remove `copies: 0` from `x-trellis`';
   return `to make the data movable, replicate ${name} with \`driver: sync\` and \`exclusive: true\`, or set \`shared: true\` if all hosts mount the same directory`;
 }
 

@@ -22,6 +22,8 @@ export const copyTimes = Object.freeze({
   storeMsMax: 5_000,
   /** A standby is added only if it is this far within the allowed lag, so that it is not removed again at once. */
   joinMarginMs: 1_000,
+  /** A freeze is reported once the voters have had this long. They have had no time when a storage is replicated again. */
+  alarmMs: 1_000,
   /** The interval for repeating a stored set to the voters that have missed it. */
   repeatMs: 2_000,
 });
@@ -68,6 +70,9 @@ export class CurrentCopies {
   #storedBy = 0;
   #isFull = false;
   #resendMs = Infinity;
+  /** When the voters first had a newer set to store than the one that they have. */
+  #unstoredMs = -Infinity;
+  #isReported = false;
 
   constructor(host: CopiesHost, shared: Shared) {
     this.#host = host;
@@ -115,13 +120,16 @@ export class CurrentCopies {
     }
     const wanted = this.#wanted(memory, turn);
     if (wanted !== null) {
-      if (electorate !== this.#electorate || !isSameSet(wanted, memory.written))
+      if (electorate !== this.#electorate || !isSameSet(wanted, memory.written)) {
+        if (memory.isStored) this.#unstoredMs = turn.authorityMs;
         this.#write(memory, wanted, electorate);
+      }
       if (turn.authorityMs >= this.#resendMs) this.#send(memory, electorate, turn);
     }
-    const wasOverdue = this.isOverdue;
+    const wasReported = this.isOverdue && this.#isReported;
     this.isOverdue = turn.authorityMs >= this.#overdueMs(memory);
-    if (this.isOverdue && !wasOverdue) {
+    this.#isReported = this.isOverdue && turn.authorityMs >= this.#unstoredMs + copyTimes.alarmMs;
+    if (this.#isReported && !wasReported) {
       const text =
         'frozen until a majority of the voters has recorded that a replica is out of date; check their disks';
       turn.event('lease.copies-not-stored', 'alarm', this.#host.name, text);

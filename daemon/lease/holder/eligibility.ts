@@ -12,7 +12,9 @@ import type { Shared } from '../shared.ts';
 import type { EventContext } from '../event-context.ts';
 
 /** How long this host waits before reacquiring a lease that it gave up, by reason. */
-const holdOffMs = Object.freeze({ handover: 5_000, release: 15_000, 'start-failed': 900_000 });
+const holdOffMs = Object.freeze({ handover: 5_000, release: 15_000 });
+/** After a failed start, the wait doubles between these bounds, because the cause may pass, as a full disk can. */
+const startFailureMs = Object.freeze({ min: 30_000, max: 900_000 });
 
 export interface EligibilityHost {
   readonly name: LeaseName;
@@ -34,6 +36,7 @@ export class Eligibility {
   #untilMs = 0;
   #why = '';
   #releasedBy: ReleaseKind | null = null;
+  #lastFailure = { untilMs: -Infinity, forMs: 0 };
 
   constructor(host: EligibilityHost, shared: Shared) {
     this.#host = host;
@@ -123,8 +126,12 @@ export class Eligibility {
     // A lease that a client requested needs no backoff, because this host never reacquires it automatically.
     if (kind === 'release' && !this.#host.isByCommand)
       this.#holdOff(holdOffMs.release, 'released', turn);
-    if (kind === 'start-failed')
-      this.#holdOff(holdOffMs['start-failed'], `it did not start here: ${why}`, turn);
+    if (kind !== 'start-failed') return;
+    const { min, max } = startFailureMs;
+    const isRepeated = turn.authorityMs < this.#lastFailure.untilMs + max;
+    const forMs = isRepeated ? Math.min(max, 2 * this.#lastFailure.forMs) : min;
+    this.#holdOff(forMs, `it did not start here: ${why}`, turn);
+    this.#lastFailure = { untilMs: this.#untilMs, forMs };
   }
 
   #holdOff(forMs: number, why: string, turn: EventContext): void {

@@ -3,7 +3,6 @@ import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { userOf } from '../schema/basic-auth.ts';
 import { certificateId } from '../schema/certificate-id.ts';
-import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { ownerName } from '../dns/changes.ts';
 import { domainKey, domainsOf, timeoutMsOf } from '../schema/resolve.ts';
@@ -13,13 +12,13 @@ import commands from '../commands.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { dnsOperations } from '../dns/operations.ts';
-import { managesRecords } from '../dns/status.ts';
+import { managedNames } from '../dns/status.ts';
 import { addOperation } from './add.ts';
 import { balancerOperations, inspectLocalBalancer, waitForBalancers } from './balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import { certificateOperations } from './certificate.ts';
 import { namesInDns } from './dns-records.ts';
-import type { SiteDetails } from './site-answers.ts';
+import type { SiteDetails, ManagedName } from './site-answers.ts';
 import { siteStatuses, findSite, siteName } from './site-rows.ts';
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
@@ -142,9 +141,10 @@ async function remove(
   ];
   const actions = [`remove site ${name}; service ${service} keeps running`];
   const edit = { message: `remove site ${name}`, puts };
+  const managed = managedNames(node);
   const answer = await editAndPlan(context, { ...given, actions }, edit);
   if (given.wait && given.dryRun !== true) await waitForBalancers(context, given.timeoutMs);
-  const warnings = [...(answer.warnings ?? []), ...recordsLeft(node, name)];
+  const warnings = [...(answer.warnings ?? []), ...recordsLeft(node, name, managed)];
   if (source !== commandSource)
     warnings.push(
       `the site is still defined in ${source} and will be recreated the next time you apply ${source}`,
@@ -153,12 +153,16 @@ async function remove(
 }
 
 /** Warns that the DNS records of a removed site stay, unless another site has the same domain. */
-function recordsLeft(node: NodeApi, name: string): readonly string[] {
+function recordsLeft(
+  node: NodeApi,
+  name: string,
+  managed: readonly ManagedName[],
+): readonly string[] {
   const domain = domainKey(name);
   const isShared = [...node.envView().sites.keys()].some(
     (other) => other !== name && domainKey(other) === domain,
   );
-  if (!managesRecords(node) || isShared || name.startsWith(':') || isAddressName(domain)) return [];
+  if (isShared || !managed.some((one) => one.name === domain && one.state !== 'foreign')) return [];
   return [
     `the DNS records of ${domain} and its aliases stay, and are no longer updated: delete them at your DNS provider, with the TXT record ${ownerName(domain)}`,
   ];

@@ -6,18 +6,21 @@ import { compareText } from '../../../crdt/codec.ts';
 import { fieldTitles } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
+import { resolveSites, balancersOf, domainsOf, type ResolvedSite } from '../schema/resolve.ts';
 import { changedFields } from '../../../daemon/plan/explain/version-diff.ts';
 import type { PlannedService } from '../../../daemon/plan/explain/planned-services.ts';
+import type { PluginSettings } from '../../../crdt/plugin-schema.ts';
+import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 
 export function plannedSites(
   before: PlanInputs | null,
   after: PlanInputs,
+  settings: PluginSettings,
 ): readonly PlannedService[] {
   const was = servedSites(before);
   const is = servedSites(after);
   return [...new Set([...was.keys(), ...is.keys()])].toSorted(compareText).flatMap((name) => {
-    const line = lineOf(was.get(name), is.get(name));
+    const line = lineOf(was.get(name), is.get(name), settings);
     return line === null ? [] : [{ name: `site ${name}`, ...line }];
   });
 }
@@ -37,9 +40,14 @@ export function servedSites(inputs: PlanInputs | null): ReadonlyMap<string, Serv
   );
 }
 
+export function hasManagedRecords(one: ResolvedSite, { siteSettings }: PluginSettings): boolean {
+  return siteSettings?.dnsRecords === 'on' && domainsOf(one).some((name) => !isAddressName(name));
+}
+
 function lineOf(
   was: ServedSite | undefined,
   is: ServedSite | undefined,
+  settings: PluginSettings,
 ): Omit<PlannedService, 'name'> | null {
   if (is === undefined) return { what: 'is removed', how: 'its service keeps running' };
   if (was === undefined)
@@ -68,7 +76,9 @@ function lineOf(
     ...(was.tls === is.tls ? [] : [describeTls(is)]),
     left.length === 0
       ? 'without downtime'
-      : `clients that DNS still sends to ${listed(left)} will get no response`,
+      : hasManagedRecords(is, settings)
+        ? `Trellis updates its DNS records, but clients may use ${listed(left)} until the TTL ends`
+        : `clients that DNS still sends to ${listed(left)} will get no response`,
   ];
   return { what: news.join(', '), how: how.join('; ') };
 }

@@ -17,8 +17,9 @@ import {
 } from '../schema/resolve.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { type ServedSite, servedSites } from './planned-sites.ts';
+import { servedSites, hasManagedRecords, type ServedSite } from './planned-sites.ts';
 import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
+import type { PluginSettings } from '../../../crdt/plugin-schema.ts';
 
 export function siteWarnings(inputs: PlanInputs): readonly string[] {
   const own = resolveSites(inputs).flatMap((one) => {
@@ -119,20 +120,29 @@ type Sites = ReadonlyMap<string, ServedSite>;
  * Warns about side effects of a plan on site clients: hosts that stop serving a site, and paths that lose their access
  * restrictions.
  */
-export function siteSideEffects(before: PlanInputs | null, after: PlanInputs): readonly string[] {
+export function siteSideEffects(
+  before: PlanInputs | null,
+  after: PlanInputs,
+  settings: PluginSettings,
+): readonly string[] {
   const [was, is] = [servedSites(before), servedSites(after)];
-  return [...hostsLeft(was, is), ...opened(was, is)];
+  return [...hostsLeft(was, is, settings), ...opened(was, is)];
 }
 
 /**
  * Warns about hosts that stop serving a site although its `lb` setting is unchanged. For example, the first host with
  * the role lb takes sites over from all other hosts.
  */
-function hostsLeft(was: Sites, is: Sites): readonly string[] {
+function hostsLeft(was: Sites, is: Sites, settings: PluginSettings): readonly string[] {
   const moves = new Map<string, string[]>();
   for (const [name, one] of is) {
     const previous = was.get(name);
-    if (previous === undefined || previous.site.lb !== one.site.lb) continue;
+    if (
+      previous === undefined ||
+      previous.site.lb !== one.site.lb ||
+      hasManagedRecords(one, settings)
+    )
+      continue;
     const left = previous.hosts.filter((host) => !one.hosts.includes(host));
     if (left.length === 0 || one.hosts.length === 0) continue;
     const words = `no longer served by ${listed(left)}: DNS must point to ${listed(one.hosts)} (role ${one.role})`;

@@ -165,7 +165,11 @@ function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
         };
   if (row.isLost === true || row.hasFiles === false) return null;
   if (driver === 'local' || row.epoch === 0) {
-    const replicate = `replicate it with \`driver: sync\` and \`trellis apply\`, or move its files off ${host.name}`;
+    const how =
+      name === storage.source
+        ? 'remove `copies: 0` and run'
+        : 'replicate it with `driver: sync` and';
+    const replicate = `${how} \`trellis apply\`, or move its files off ${host.name}`;
     return { what, details: 'it is not replicated', todo: ageMs === null ? replicate : bringBack };
   }
   if (isReplicated(storage, row, evidence)) return null;

@@ -166,7 +166,8 @@ function involvedHostRows(world: LeaseWorld, storage: Storage): readonly Storage
   return sortedHosts(world).flatMap((host) => {
     const row = hostRow(world.node, host, storage.id);
     const asides = quarantineRows(world.node, host, (data) => data.storage === storage.id);
-    return reporting.has(host.id) || asides.length > 0 ? [{ ...row, asides }] : [];
+    if (reporting.has(host.id)) return [{ ...row, asides }];
+    return asides.length > 0 ? [{ ...row, state: 'absent', asides }] : [];
   });
 }
 

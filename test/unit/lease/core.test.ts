@@ -985,6 +985,17 @@ describe('the gate of a new holder', () => {
     ]);
   });
 
+  test('is tried again on the only candidate after 30 s, and then after twice as long', () => {
+    const world = running({ lease: { candidates: [hostId(0)] } });
+    const host = world.hosts[0]!;
+    for (const waitMs of [30_000, 60_000]) {
+      host.command({ kind: 'start-failed', name: db, epoch: host.lease().epoch, why: 'no space' });
+      world.run(waitMs - 1_000);
+      expect(world.holder()).toBeNull();
+      world.runUntil(() => world.holder() === host, 5_000);
+    }
+  });
+
   test('opens after an expiry only once the fence command has succeeded', () => {
     const world = running({ lease: { fence: 'command', fenceCommand: ['off'] } });
     world.hosts[0]!.isAlive = false;

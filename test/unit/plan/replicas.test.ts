@@ -17,7 +17,7 @@ import {
   sha256,
   storageOf,
 } from '../../property/plan/plan-arbitraries.ts';
-import { fewerCopiesWarnings } from '../../../daemon/plan/replicas/copy-warnings.ts';
+import { copyWarnings } from '../../../daemon/plan/replicas/copy-warnings.ts';
 import { adviceToRemoveHost } from '../../../daemon/plan/explain/advice.ts';
 
 const range = (length: number) => Array.from({ length }, (_, index) => index);
@@ -248,7 +248,7 @@ test('a move within a site keeps the only standby in another site', () => {
 test('warns before a lower number of standbys removes replicas', () => {
   const world = new World('aaaaa', 1, { standbys: 'all' }).settle();
   const warningsFor = (changes: Partial<Storage>) =>
-    fewerCopiesWarnings(
+    copyWarnings(
       { ...world.committed!, storage: [{ ...world.storage[0]!, ...changes }] },
       world.committed!,
     );
@@ -257,6 +257,23 @@ test('warns before a lower number of standbys removes replicas', () => {
   ]);
   expect(warningsFor({ driver: 'local' })).toEqual([expect.stringContaining('quarantine')]);
   expect(warningsFor({ standbys: 4 })).toEqual([]);
+  expect(warningsFor({ standbys: 5 })).toEqual([expect.stringContaining('until 6 hosts')]);
+});
+
+test('names the copies that a drain or a removal replaces, and sites that differ only in case', () => {
+  const world = new World('aaaaa').settle();
+  const before = world.committed!;
+  const warningsFor = (id: HostId, change: Partial<PlanHost> | null) => {
+    const changed = (host: PlanHost) => (change === null ? [] : { ...host, ...change });
+    const hosts = before.hosts.flatMap((host) => (host.id === id ? changed(host) : host));
+    return copyWarnings({ ...before, hosts }, before);
+  };
+  const spare = before.hosts.find(({ id }) => !world.listed().includes(id))!.id;
+  for (const change of [{ isDrained: true }, { roles: [] }, null]) {
+    expect(warningsFor(world.standby(), change)).toEqual([expect.stringContaining('is copied')]);
+    expect(warningsFor(spare, change)).toEqual([]);
+  }
+  expect(warningsFor(spare, { meta: { dc: 'A' } })).toEqual([expect.stringContaining('A and a')]);
 });
 
 test('does not advise removing a standby', () => {
