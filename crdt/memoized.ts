@@ -12,3 +12,28 @@ export function memoized<Key extends object, Value extends {} | null>(
     return value;
   };
 }
+
+/**
+ * Caches the last result of `compute` for each owner, until one of the immutable values that `sourcesOf` returns is
+ * replaced.
+ */
+export function derived<Owner extends object, Value>(
+  sourcesOf: (owner: Owner) => readonly unknown[],
+  compute: (owner: Owner) => Value,
+): (owner: Owner) => Value {
+  const known = new WeakMap<
+    Owner,
+    { readonly sources: readonly unknown[]; readonly value: Value }
+  >();
+  return (owner) => {
+    const sources = sourcesOf(owner);
+    const last = known.get(owner);
+    const isSame =
+      last?.sources.length === sources.length &&
+      sources.every((one, index) => one === last.sources[index]);
+    if (isSame) return last.value;
+    const value = compute(owner);
+    known.set(owner, { sources, value });
+    return value;
+  };
+}

@@ -5,6 +5,7 @@ import { storageMax } from '../kinds/storage.ts';
 import { listOf, optional, orNull, recordOf, textAs, type Parsed } from '../shapes.ts';
 import { flagOrFalse, numberOrNull, numberOrZero, textOrEmpty, textOrNull } from '../shapes.ts';
 import { defineFact, type FactOf } from './topic.ts';
+import { memoized } from '../memoized.ts';
 
 /** The maximum number of earlier versions kept in a storage's history. */
 export const storagePastMax = 16;
@@ -165,6 +166,42 @@ export const storageTopic = defineFact(
     replicas: optional(listOf(leftover, keptDataMax)),
   }),
 );
+
+/** Returns a host's row for one storage. */
+export function rowIn(
+  fact: StorageFact | null | undefined,
+  id: string,
+): StorageFactRow | undefined {
+  return fact ? rowsById(fact).get(id) : undefined;
+}
+
+const rowsById = memoized(
+  (fact: StorageFact): ReadonlyMap<string, StorageFactRow> =>
+    new Map(fact.storage.toReversed().map((one) => [one.id, one])),
+);
+
+/**
+ * Whether two unparsed statuses differ only in what every write changes: versions within an epoch, sizes and known lags.
+ * Those do not decide which hosts may run a storage.
+ */
+export function isOnlyProgress(before: unknown, after: unknown): boolean {
+  const [was, is] = [before, after].map((body) => (isObject(body) ? withoutProgress(body) : null));
+  return was !== null && was === is;
+}
+
+const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null;
+
+const withoutProgress = memoized(({ storage, ...others }: Record<string, unknown>): string => {
+  const rows = (Array.isArray(storage) ? storage : []).filter(isObject).map((one) => {
+    const { version: own, bytes: _bytes, lagMs, newest, ...rest } = one;
+    const newestEpoch = isObject(newest) ? newest['epoch'] : one['epoch'];
+    return [rest, own === 0, lagMs === null, newestEpoch];
+  });
+  return JSON.stringify([Array.isArray(storage), rows, others], (_key, value: unknown) =>
+    typeof value === 'bigint' ? String(value) : value,
+  );
+});
 
 const numbersByStorage = recordOf(z.int()).transform((numbers) => {
   const entries = Object.entries(numbers).filter(([id]) => /^[0-9a-f]{16}$/.test(id));

@@ -9,6 +9,7 @@ import type { LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import { leaseNameOf } from '../plan/leases/leases.ts';
 import { leaseTopic, newestChosen } from './facts.ts';
+import { derived } from '../../crdt/memoized.ts';
 
 export type CopySetSource = Pick<NodeApi, 'env' | 'self' | 'hosts' | 'facts'>;
 
@@ -22,7 +23,6 @@ export interface KnownCopySet extends Pick<CopySet, 'epoch' | 'hosts'> {
 type Row = StorageFact['storage'][number];
 type Sets = ReadonlyMap<LeaseName, KnownCopySet>;
 
-const cache = new WeakMap<object, { readonly key: readonly unknown[]; readonly sets: Sets }>();
 /** The last result for each published status. Callers ask once per storage, which would otherwise take quadratic time. */
 const corrected = new WeakMap<StorageFact, { sets: Sets; host: HostId; fact: StorageFact }>();
 
@@ -39,9 +39,11 @@ export function withCopySets(node: CopySetSource, host: HostId, fact: StorageFac
   if (known?.sets === sets && known.host === host) return known.fact;
   const storage = fact.storage.map((row) => {
     const set = sets.get(leaseNameOf(node.env, { kind: 'storage', id: row.id }));
-    return set === undefined ? row : { ...row, isInSync: isCurrent(row, host, set) };
+    const isInSync = set === undefined ? row.isInSync : isCurrent(row, host, set);
+    return isInSync === row.isInSync ? row : { ...row, isInSync };
   });
-  const result = { ...fact, storage };
+  const isSame = storage.every((row, index) => row === fact.storage[index]);
+  const result = isSame ? fact : { ...fact, storage };
   corrected.set(fact, { sets, host, fact: result });
   return result;
 }
@@ -55,17 +57,10 @@ function isCurrent(row: Row, host: HostId, set: KnownCopySet): boolean {
   return row.isInSync || (set.isNewest && row.hasReplica === true && !isSuperseded);
 }
 
-function copySetsOf(node: CopySetSource): Sets {
-  const hosts = node.hosts();
-  const entries = node.facts(leaseTopic);
-  const key = [hosts, ...entries.map(({ value }) => value)];
-  const known = cache.get(node);
-  if (known?.key.length === key.length && key.every((part, i) => part === known.key[i]))
-    return known.sets;
-  const sets = readCopySets(node);
-  cache.set(node, { key, sets });
-  return sets;
-}
+const copySetsOf = derived(
+  (node: CopySetSource) => [node.hosts(), node.facts(leaseTopic)],
+  readCopySets,
+);
 
 function readCopySets(node: CopySetSource): Sets {
   const hosts = new Map(node.hosts().map((host) => [host.node, host]));

@@ -26,6 +26,13 @@ import { envMembers } from './members.ts';
 import { leaseFactsOf } from './reported-leases.ts';
 import type { Reason } from '../../crdt/reason.ts';
 import { failureDomainOf, maySpreadVoters } from '../../crdt/failure-domains.ts';
+import type { GuardDesired } from '../lease/guard-api.ts';
+
+export interface PushedState {
+  readonly input: LeaseDesiredInput;
+  readonly outlooks: readonly LeaseEvaluation[];
+  readonly desired: GuardDesired;
+}
 
 export interface DesiredStateBuilderParts {
   readonly member: LocalMember;
@@ -93,10 +100,7 @@ export class DesiredStateBuilder {
    * Sends the desired state to the guard and returns the inputs that it was built from, or null if it is too early to
    * send one.
    */
-  push(): {
-    readonly input: LeaseDesiredInput;
-    readonly outlooks: readonly LeaseEvaluation[];
-  } | null {
+  push(): PushedState | null {
     const { clock, link, requestReconcile } = this.#parts;
     const known = this.#input();
     const outlooks = evaluateLeases(known);
@@ -120,8 +124,9 @@ export class DesiredStateBuilder {
     };
     const isEarly = clock.monotonicMs() < this.#startedAtMs + firstPushMsMax;
     if (!this.#hasScanned && isEarly) return null;
-    link.push({ ...guardDesired(input, outlooks), timeoutFactor: this.#timeoutFactor });
-    return { input, outlooks };
+    const desired = { ...guardDesired(input, outlooks), timeoutFactor: this.#timeoutFactor };
+    link.push(desired);
+    return { input, outlooks, desired };
   }
 
   #input(): LeaseDesiredInput {

@@ -25,6 +25,7 @@ import type { Holder, LeaseSubject } from '../plan/leases/leases.ts';
 import { replicaLagMsMax } from '../../plugins/storage-api.ts';
 import { addressPort } from '../net/format-address.ts';
 import type { Reason } from '../../crdt/reason.ts';
+import { memoized } from '../../crdt/memoized.ts';
 
 export interface LeaseDesiredInput extends FilesInput {
   readonly clusterId: ClusterId;
@@ -98,7 +99,7 @@ export function evaluateLeases(input: LeaseDesiredInput): readonly LeaseEvaluati
   if (inputs === null) return [];
   return [...leaseSubjects(inputs).values()].slice(0, leaseLimits.leasesMax - 1).map((subject) => ({
     subject,
-    candidates: candidatesFor(subject, inputs, dynamicsOf(subject, input)),
+    candidates: candidatesFor(subject, inputs, dynamicsOf(subject, input), input.self),
   }));
 }
 
@@ -151,7 +152,7 @@ function leaseDesired(outlook: LeaseEvaluation, input: LeaseDesiredInput): Lease
     why,
     ...(code !== undefined && code !== 'preparing' && { whyCode: code }),
     ...(isPreparing && { isPreparing }),
-    wish: hash32(JSON.stringify(subject.services)).toString(16),
+    wish: wishOf(subject),
     isFrozen: isFrozenNow(subject, input),
     gate: isInvolved ? gateOf(input.clusterId.slice(0, 8), subject.id, input.self) : null,
     // If the workload is configured to keep running after its lease is lost, its traffic is not cut off either.
@@ -205,7 +206,7 @@ function forceableOf(
 ): readonly HostId[] {
   const dynamics = dynamicsOf(subject, input);
   if (dynamics.files === null || input.inputs === null) return [];
-  const able = candidatesFor(subject, input.inputs, { ...dynamics, files: null }).hosts;
+  const able = candidatesFor(subject, input.inputs, { ...dynamics, files: null }, input.self).hosts;
   const { storage } = subject;
   const withCopy = storage?.driver === 'sync' ? input.hostsWithCopy?.(storage.id) : [];
   return [...new Set([...(withCopy ?? []), ...able])]
@@ -382,7 +383,6 @@ function isFrozenNow(
 }
 
 function dynamicsOf(subject: LeaseSubject, input: LeaseDesiredInput): CandidateDynamics {
-  const frozen = [...input.view.hosts].filter(([, settings]) => settings.isFrozen === true);
   const lastHolder = input.ownHeld.has(subject.lease)
     ? input.self
     : (input.holders.get(subject.lease)?.host ?? null);
@@ -391,9 +391,18 @@ function dynamicsOf(subject: LeaseSubject, input: LeaseDesiredInput): CandidateD
     load: input.load,
     lastHolder,
     holders: input.holders,
-    frozen: new Set(frozen.map(([host]) => host)),
+    frozen: frozenHosts(input.view.hosts),
   };
 }
+
+const frozenHosts = memoized(
+  (hosts: EnvView['hosts']): ReadonlySet<HostId> =>
+    new Set([...hosts].flatMap(([host, { isFrozen }]) => (isFrozen === true ? host : []))),
+);
+
+const wishOf = memoized(({ services }: LeaseSubject) =>
+  hash32(JSON.stringify(services)).toString(16),
+);
 
 function peersOf({ self, hosts, addresses, leaseFacts }: LeaseDesiredInput): GuardPeer[] {
   const ports = new Map(leaseFacts.map(({ host, fact }) => [host, fact.leasePort]));

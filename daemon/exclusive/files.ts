@@ -11,6 +11,7 @@ import { mightHold } from '../plan/leases/candidates.ts';
 import { storageOf, type FilesNow, type LeaseSubject } from '../plan/leases/leases.ts';
 import type { VolumeData } from '../plan/data/volume-data.ts';
 import { filesOf, isHostLocal, fileOwnersOf } from '../plan/data/storage-files.ts';
+import { memoized } from '../../crdt/memoized.ts';
 
 export interface FilesInput {
   readonly storageFacts: ReadonlyMap<HostId, StorageFact>;
@@ -144,7 +145,7 @@ export function newestFirst(
 ): readonly HostId[] {
   if (storage?.driver !== 'sync') return hosts;
   const copies = replicasOf(storage.id, storageFacts);
-  const alive = new Set(inputs.hosts.filter(({ isAlive }) => isAlive).map(({ id }) => id));
+  const alive = aliveIn(inputs);
   const rank = (host: HostId): readonly [number, number, number] => {
     const { epoch = 0, version = 0 } = copies.get(host) ?? {};
     return [Number(alive.has(host)), epoch, version];
@@ -160,10 +161,17 @@ export function replicasOf(
   storage: string,
   facts: FilesInput['storageFacts'],
 ): ReadonlyMap<HostId, Replica> {
-  const found = new Map<HostId, Replica>();
-  for (const [host, fact] of facts) {
-    const copy = fact.storage.find(({ id }) => id === storage);
-    if (copy !== undefined) found.set(host, copy);
-  }
-  return found;
+  return replicasByStorage(facts).get(storage) ?? new Map();
 }
+
+const replicasByStorage = memoized((facts: FilesInput['storageFacts']) => {
+  const found = new Map<string, Map<HostId, Replica>>();
+  for (const [host, fact] of facts)
+    for (const row of fact.storage.toReversed())
+      found.set(row.id, (found.get(row.id) ?? new Map<HostId, Replica>()).set(host, row));
+  return found;
+});
+
+const aliveIn = memoized(
+  ({ hosts }: PlanInputs) => new Set(hosts.flatMap(({ id, isAlive }) => (isAlive ? id : []))),
+);

@@ -8,13 +8,14 @@
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
-import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { leaseTopic, type HostLeaseFact, type LeaseFact } from './facts.ts';
+import { leaseTopic, type HostLeaseFact } from './facts.ts';
 import { majorityOf, type LeaseName } from '../lease/model.ts';
 import { eligibilityOf } from '../plan/placement/eligibility.ts';
 import { leaseNameOf, leaseSubjects } from '../plan/leases/leases.ts';
 import type { Grant, Grants, Holder } from '../plan/leases/leases.ts';
+import { derived } from '../../crdt/memoized.ts';
+import type { NodeApi } from '../node-api.ts';
 
 /**
  * Determines from the voters' published status to whom, and in which epoch, each lease was granted. Returns null if
@@ -91,6 +92,8 @@ export function trustedStorageFact(
   { env, grants }: { readonly env: string; readonly grants: Grants | null },
 ): StorageFact {
   if (grants === null || grants.size === 0) return fact;
+  const known = trusted.get(fact);
+  if (known?.grants === grants && known.host === host) return known.fact;
   const storage = fact.storage.flatMap((row) => {
     const grant = grants.get(leaseNameOf(env, { kind: 'storage', id: row.id }));
     if (grant === undefined) return [row];
@@ -100,33 +103,40 @@ export function trustedStorageFact(
     const { newest: _denied, ...rest } = row;
     return [rest];
   });
-  return { ...fact, storage };
+  const isSame = fact.storage.every((row, index) => row === storage[index]);
+  const result = isSame ? fact : { ...fact, storage };
+  trusted.set(fact, { grants, host, fact: result });
+  return result;
 }
 
-interface FactSource {
-  hosts(): readonly Pick<HostView, 'id' | 'node' | 'liveness'>[];
-  fact(topic: typeof leaseTopic, owner: HostView['node']): { readonly value: LeaseFact } | null;
-}
+const trusted = new WeakMap<StorageFact, { grants: Grants; host: HostId; fact: StorageFact }>();
 
 /**
  * Caches which host each lease was granted to according to the voters. The result is read very often, so it is
  * recomputed only when a voter's published status changes.
  */
 export class GrantCache {
-  #key: readonly unknown[] = [];
-  #grants: Grants | null = null;
+  #node!: FactSource;
+  #voters: readonly HostId[] = [];
+  readonly #reports = derived(
+    (_cache: this) => [this.#node.hosts(), this.#node.facts(leaseTopic), ...this.#voters],
+    () =>
+      this.#node.hosts().flatMap(({ id: host, node, liveness }) => {
+        const isHeard = liveness === 'alive' && this.#voters.includes(host);
+        const fact = isHeard ? this.#node.fact(leaseTopic, node)?.value : undefined;
+        return fact === undefined ? [] : { host, fact };
+      }),
+  );
+  readonly #grants = derived(
+    (cache: this) => [this.#voters.length, ...this.#reports(cache).map(({ fact }) => fact)],
+    (cache) => grantsOf(this.#voters, this.#reports(cache)),
+  );
 
   look(node: FactSource, voters: readonly HostId[]): Grants | null {
-    const received = node
-      .hosts()
-      .filter(({ id, liveness }) => liveness === 'alive' && voters.includes(id))
-      .map((host) => ({ host: host.id, value: node.fact(leaseTopic, host.node)?.value }));
-    const key = [voters.length, ...received.flatMap(({ host, value }) => [host, value])];
-    if (key.length === this.#key.length && key.every((part, index) => part === this.#key[index]))
-      return this.#grants;
-    this.#key = key;
-    const facts = received.flatMap(({ host, value: fact }) => (fact ? { host, fact } : []));
-    this.#grants = grantsOf(voters, facts);
-    return this.#grants;
+    this.#node = node;
+    this.#voters = voters;
+    return this.#grants(this);
   }
 }
+
+type FactSource = Pick<NodeApi, 'hosts' | 'fact' | 'facts'>;

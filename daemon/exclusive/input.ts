@@ -67,6 +67,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
   const leaseFacts = leaseFactsOf(node);
   const held = (status?.leases ?? []).filter(isHeld).map(({ name }) => name);
   const storageFacts = storageFactsOf(node);
+  const places = new Map(hosts.map(({ id }, index) => [id, index]));
   return {
     ...passed,
     clusterId: node.clusterId,
@@ -86,9 +87,10 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
     hostsWithCopy: (storage) => {
       const reported = replicasOf(storage, storageFacts);
       const current = copySetOf(node, storage)?.hosts ?? [];
-      return hosts.flatMap(({ id }) =>
-        (reported.get(id)?.epoch ?? 0) > 0 || current.includes(id) ? [id] : [],
-      );
+      const withCopy = [...reported].flatMap(([id, { epoch }]) => (epoch > 0 ? id : []));
+      return [...new Set([...withCopy, ...current])]
+        .filter((id) => places.has(id))
+        .toSorted((a, b) => places.get(a)! - places.get(b)!);
     },
     kept: node.kept,
     load: byHost(inventoryTopic, readLoad),

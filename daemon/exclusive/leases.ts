@@ -25,7 +25,7 @@ import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
 import type { Clock, KeyPair, Log, Random, Timer } from '../base/ports.ts';
 import { GrantCache } from './grants.ts';
 import { isGuardOfServiceManager, removeGates } from './guard-process.ts';
-import { DesiredStateBuilder } from './desired-state-builder.ts';
+import { DesiredStateBuilder, type PushedState } from './desired-state-builder.ts';
 import { LeaseHolds } from './hold.ts';
 import { ensureLeaseIdentity } from './identity.ts';
 import { envHosts } from './input.ts';
@@ -46,6 +46,7 @@ import { leaseFactsByOwner, leaseFactsOf, onlineLeaseFacts } from './reported-le
 import { rootVolumeFile } from '../base/paths.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { writeFileDurablySync } from '../store/durable.ts';
+import { FailoverOrder } from './failover-order.ts';
 
 export interface GuardOptions {
   /** The guard's listen address, as 'ADDRESS:PORT'. Port 0 selects a free port. */
@@ -72,6 +73,8 @@ const refreshDelayMsMax = 500;
 const refreshPauseFactor = 20;
 /** The refresh interval for time-dependent state while any lease is held. */
 const tickMs = 1_000;
+/** The same while no lease moves or waits for anything, and all hosts are alive. */
+const settledTickMs = 5_000;
 
 export class Leases implements PlanningLeases {
   readonly leaseRoot: string;
@@ -96,6 +99,7 @@ export class Leases implements PlanningLeases {
   readonly #starts: StartWatch;
   readonly #desiredState: DesiredStateBuilder;
   readonly #moves: MoveCommands;
+  readonly #order: FailoverOrder;
   readonly #grantCache = new GrantCache();
   #requestReconcile: () => void = () => {};
   #runtime: ContainerRuntime | null = null;
@@ -104,6 +108,7 @@ export class Leases implements PlanningLeases {
   #stopListening: () => void = () => {};
   #isStopped = false;
   #wasStartable = '';
+  #settledUntilMs = 0;
 
   constructor(options: LeasesOptions) {
     const { member, stateDir, runDir, clock, log, guard, version } = options;
@@ -157,6 +162,7 @@ export class Leases implements PlanningLeases {
     this.#ownFact = new LocalLeaseFact({ member, link, clock });
     this.#starts = new StartWatch({ member, clock, log });
     this.#moves = new MoveCommands({ link, clock, log });
+    this.#order = new FailoverOrder({ node, clock, refresh: () => this.#refresh() });
     this.#desiredState = new DesiredStateBuilder({
       member,
       clock,
@@ -239,7 +245,10 @@ export class Leases implements PlanningLeases {
     this.#desiredState.start();
     const unsubscribe = [
       new Timers(this.#options.clock).every(tickMs, () => this.#tick()),
-      member.node.onChange((isOnlyReports) => isOnlyReports || this.refresh()),
+      member.node.onChange((isOnlyReports) =>
+        isOnlyReports ? this.#order.onProgress() : this.refresh(),
+      ),
+      () => this.#order.stop(),
       this.link.onChange(() => this.#onStatus()),
     ];
     this.#stopListening = () => unsubscribe.forEach((stop) => stop());
@@ -325,10 +334,13 @@ export class Leases implements PlanningLeases {
     this.link.dropSuperseded();
     this.#ownFact.publish();
     const pushed = this.#desiredState.push();
+    if (pushed !== null) this.#order.onPushed(pushed.desired);
     if (pushed !== null && !this.#desiredState.isLeaving)
       this.#moves.look(pushed.input, pushed.outlooks, this.#starts.failing, (lease) =>
         this.runner.isBusy(lease),
       );
+    const isSettled = pushed !== null && this.#starts.failing.size === 0 && areSettled(pushed);
+    this.#settledUntilMs = isSettled ? this.#options.clock.monotonicMs() + settledTickMs : 0;
   }
 
   #tick(): void {
@@ -343,7 +355,8 @@ export class Leases implements PlanningLeases {
           node.hosts().some(({ liveness }) => liveness === 'dead'),
       );
     const parts = [this.#ownFact, this.#starts, this.#desiredState];
-    if (mayBeDue || parts.some(({ isWaiting }) => isWaiting)) this.refresh();
+    const isResting = this.#options.clock.monotonicMs() < this.#settledUntilMs;
+    if ((mayBeDue && !isResting) || parts.some(({ isWaiting }) => isWaiting)) this.refresh();
   }
 
   #onStatus(): void {
@@ -516,4 +529,22 @@ export class Leases implements PlanningLeases {
 /** Returns the parent of the per-lease directories, in which the guard process tells workloads about their lease. */
 export function leaseRootOf(runDir: string): string {
   return join(runDir, 'guard', guardRunFiles.leases);
+}
+
+/** Whether time alone will change nothing, because every lease that this host could hold is where it belongs. */
+function areSettled({ input, outlooks, desired }: PushedState): boolean {
+  const { self, hosts, ownHeld } = input;
+  return (
+    hosts.every(({ liveness }) => liveness === 'alive') &&
+    desired.leases.every(
+      ({ mayAcquire, candidates }) => mayAcquire || !candidates.includes(self),
+    ) &&
+    outlooks.every(
+      ({ subject, candidates }) =>
+        !ownHeld.has(subject.lease) ||
+        (candidates.leaving === null &&
+          candidates.hosts.includes(self) &&
+          subject.settings.preemptAfterMs === null),
+    )
+  );
 }

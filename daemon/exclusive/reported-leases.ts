@@ -7,11 +7,17 @@ import type { NodeApi } from '../node-api.ts';
 import type { LeaseApi } from './api.ts';
 import { leaseTopic, newestChosen, type HostLeaseFact } from './facts.ts';
 import { GrantCache, trustedLeaseFact } from './grants.ts';
+import { derived } from '../../crdt/memoized.ts';
+
+type Source = Pick<NodeApi, 'self' | 'hosts' | 'facts' | 'leaseGrants' | 'leaseInputs'>;
 
 /** Returns the lease status published by each member of this environment, without claims that the voters contradict. */
-export function leaseFactsOf(
-  node: Pick<NodeApi, 'self' | 'hosts' | 'facts' | 'leaseGrants' | 'leaseInputs'>,
-): readonly HostLeaseFact[] {
+export const leaseFactsOf = derived(
+  (node: Source) => [node.hosts(), node.facts(leaseTopic), node.leaseGrants(), node.leaseInputs()],
+  readLeaseFacts,
+);
+
+function readLeaseFacts(node: Source): readonly HostLeaseFact[] {
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host]));
   const known = { grants: node.leaseGrants(), inputs: node.leaseInputs() };
   return node.facts(leaseTopic).flatMap(({ owner, value: fact }) => {

@@ -43,6 +43,8 @@ export class StorageEpochs {
   /** The highest value of each counter by storage, in the order in which they last increased. */
   readonly #epochs = new Map<string, number>();
   readonly #uses = new Map<string, number>();
+  /** The published numbers that have been merged completely. */
+  readonly #merged = new WeakSet<StorageEpochsFact>();
   #isPublished = true;
 
   constructor(options: StorageEpochsOptions) {
@@ -73,7 +75,8 @@ export class StorageEpochs {
         this.#raise(this.#uses, id, use);
       }
     }
-    for (const { value } of node.facts(storageEpochsTopic)) this.#merge(value, highest);
+    for (const { value } of node.facts(storageEpochsTopic))
+      if (!this.#merged.has(value) && this.#merge(value, highest)) this.#merged.add(value);
     if (this.#isPublished) {
       this.#file.retrySave(log);
       return this.#epochs;
@@ -105,16 +108,21 @@ export class StorageEpochs {
 
   /**
    * Merges storage epochs and use counters from another host's published status or from disk. New storages are added
-   * only while fewer than `storageMax` are tracked.
+   * only while fewer than `storageMax` are tracked. Returns whether all numbers were accepted.
    */
-  #merge(value: Omit<StorageEpochsFact, 'v'>, highest = (_id: string) => Infinity): void {
-    const epochs = Object.entries(value.epochs);
-    for (const [numbers, reported] of [
-      [this.#epochs, epochs.filter(([id, epoch]) => epoch <= highest(id))],
-      [this.#uses, Object.entries(value.uses ?? {})],
+  #merge(value: Omit<StorageEpochsFact, 'v'>, highest = (_id: string) => Infinity): boolean {
+    let isComplete = true;
+    for (const [numbers, reported = {}] of [
+      [this.#epochs, value.epochs],
+      [this.#uses, value.uses],
     ] as const)
-      for (const [id, number] of reported)
-        if (numbers.has(id) || numbers.size < storageMax) this.#raise(numbers, id, number);
+      for (const [id, number] of Object.entries(reported)) {
+        if (number <= (numbers.get(id) ?? 0)) continue;
+        const isDenied = numbers === this.#epochs && number > highest(id);
+        if (isDenied || !(numbers.has(id) || numbers.size < storageMax)) isComplete = false;
+        else this.#raise(numbers, id, number);
+      }
+    return isComplete;
   }
 
   #raise(numbers: Map<string, number>, id: string, number: number): void {

@@ -2,7 +2,7 @@
  * Reads the state of each storage from the status that this environment's hosts publish and from the lease epochs that
  * all members keep on disk.
  */
-import type { HostId, ObjectId } from '../../crdt/ids.ts';
+import type { HostId, ObjectId, NodeId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
@@ -14,7 +14,10 @@ import { leaseNameOf } from '../plan/leases/leases.ts';
 import { filesOf } from '../plan/data/storage-files.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { storageEpochsTopic, storageTopic } from '../../crdt/facts/storage-fact.ts';
+import { derived, memoized } from '../../crdt/memoized.ts';
+import { leaseTopic } from './facts.ts';
 
+type Numbers = Pick<NodeApi, 'env' | 'facts' | 'leaseGrants'>;
 type Facts = CopySetSource & Pick<NodeApi, 'fact' | 'leaseGrants'>;
 
 /**
@@ -23,7 +26,25 @@ type Facts = CopySetSource & Pick<NodeApi, 'fact' | 'leaseGrants'>;
  */
 export function storageFactsOf(
   node: Facts,
-  members: readonly HostView[] = node.hosts(),
+  members?: readonly HostView[],
+): ReadonlyMap<HostId, StorageFact> {
+  return members === undefined ? factsOfAllHosts(node) : readStorageFacts(node, members);
+}
+
+const factsOfAllHosts = derived(
+  (node: Facts) => [
+    node.hosts(),
+    node.facts(storageTopic),
+    node.facts(leaseTopic),
+    node.facts(hostTopic),
+    node.leaseGrants(),
+  ],
+  (node) => readStorageFacts(node, node.hosts()),
+);
+
+function readStorageFacts(
+  node: Facts,
+  members: readonly HostView[],
 ): ReadonlyMap<HostId, StorageFact> {
   const filter = storageFactFilter(node);
   return new Map(
@@ -69,14 +90,29 @@ export function isOfEarlierRun(node: Pick<NodeApi, 'fact'>, { owner, run }: Fact
 
 /** Returns, by storage id, the highest lease epoch or use counter (depending on `field`) that any member has stored. */
 export function rememberedNumbers(
-  node: Pick<NodeApi, 'env' | 'facts' | 'leaseGrants'>,
+  node: Numbers,
   field: 'epochs' | 'uses',
 ): ReadonlyMap<string, number> {
+  return remembered[field](node);
+}
+
+const remembered = {
+  epochs: derived(
+    (node: Numbers) => [node.facts(storageEpochsTopic), node.leaseGrants()],
+    (node) => readNumbers(node, 'epochs'),
+  ),
+  uses: derived(
+    (node: Numbers) => [node.facts(storageEpochsTopic)],
+    (node) => readNumbers(node, 'uses'),
+  ),
+};
+
+function readNumbers(node: Numbers, field: 'epochs' | 'uses'): ReadonlyMap<string, number> {
   const found = new Map<string, number>();
   const highest = field === 'epochs' ? highestEpochs(node) : () => Infinity;
   for (const { value } of node.facts(storageEpochsTopic))
     for (const [id, number] of Object.entries(value[field] ?? {}))
-      if (number <= highest(id)) found.set(id, Math.max(number, found.get(id) ?? 0));
+      if (number > (found.get(id) ?? -1) && number <= highest(id)) found.set(id, number);
   return found;
 }
 
@@ -102,3 +138,13 @@ export function storageFilesOf(
 ): readonly StorageFiles[] {
   return filesOf(storage, storageFactsOf(node, members), rememberedNumbers(node, 'uses'));
 }
+
+/** Lists the hosts that have published a row for each storage, by its ID. */
+export const reportersByStorage = memoized(
+  (entries: readonly FactEntry<StorageFact>[]): ReadonlyMap<string, ReadonlySet<NodeId>> => {
+    const found = new Map<string, Set<NodeId>>();
+    for (const { owner, value } of entries)
+      for (const { id } of value.storage) found.set(id, (found.get(id) ?? new Set()).add(owner));
+    return found;
+  },
+);

@@ -23,6 +23,7 @@ import type { FactEntry } from '../node-api.ts';
 import type { Crypto, KeyPair } from '../base/ports.ts';
 import { ownEntry } from './own-entry.ts';
 import { z } from 'zod';
+import { storageTopic, isOnlyProgress } from '../../crdt/facts/storage-fact.ts';
 
 /** The maximum number of topics under which one host may publish status records. Further topics are rejected. */
 const topicsPerOwnerMax = 64;
@@ -44,8 +45,10 @@ export interface StoredFact {
   readonly signed: SignedBytes;
   readonly record: FactRecord;
   readonly owner: NodeId;
-  /** The result of `readFact`. It is computed on first use, because most facts are replaced without being read. */
-  value?: unknown;
+  /** Null if the fact is malformed. It is parsed on first use, because most facts are replaced without being read. */
+  entry?: FactEntry | null;
+  /** True if it differs from the fact that it replaced in nothing that affects what any host runs. */
+  isOnlyReport?: boolean;
   /** When the status record was published, estimated on this host's monotonic clock. */
   readonly bornMs: number;
 }
@@ -71,6 +74,9 @@ export class Facts {
   readonly #byTail = new Map<number, SignedBytes>();
   /** May include owners whose facts have been dropped. */
   #sortedOwners: readonly NodeId[] | null = null;
+  readonly #lists = new Map<string, readonly FactEntry[]>();
+  /** The time of the last read, from which all entries compute their age. */
+  #readMs = 0;
   #digest: Hash | null = null;
   #incarnation: number;
   #seq = 0;
@@ -176,20 +182,34 @@ export class Facts {
   }
 
   get<Fact>(topic: Topic<Fact>, owner: NodeId, nowMs: number): FactEntry<Fact> | null {
+    this.#readMs = nowMs;
     const stored = this.#byOwner.get(owner)?.get(topic);
     if (stored === undefined) return null;
-    const { bornMs, record } = stored;
-    if (stored.value === undefined) stored.value = readFact(topic, record.body);
-    const value = stored.value as Fact | null;
-    if (value === null) return null;
-    return { owner, topic, value, ageMs: Math.max(0, nowMs - bornMs), run: record.incarnation };
+    if (stored.entry !== undefined) return stored.entry as FactEntry<Fact> | null;
+    const value = readFact(topic, stored.record.body);
+    const ageMs = (): number => Math.max(0, this.#readMs - stored.bornMs);
+    return (stored.entry = value && {
+      owner,
+      topic,
+      value,
+      run: stored.record.incarnation,
+      get ageMs() {
+        return ageMs();
+      },
+    });
   }
 
+  /** Returns the same array until a fact of the topic changes, so that callers can cache what they compute from it. */
   all<Fact>(topic: Topic<Fact>, nowMs: number): readonly FactEntry<Fact>[] {
+    this.#readMs = nowMs;
+    const known = this.#lists.get(topic) as readonly FactEntry<Fact>[] | undefined;
+    if (known !== undefined) return known;
     this.#sortedOwners ??= [...this.#byOwner.keys()].toSorted(compareText);
-    return this.#sortedOwners
+    const entries = this.#sortedOwners
       .map((owner) => this.get(topic, owner, nowMs))
       .filter((entry) => entry !== null);
+    this.#lists.set(topic, entries);
+    return entries;
   }
 
   stored(owner: NodeId, topic: string): StoredFact | null {
@@ -203,6 +223,7 @@ export class Facts {
       for (const [topic, fact] of topics) {
         if (isMember(owner) && !this.#isExpired(owner, fact.record, fact.bornMs, nowMs)) continue;
         topics.delete(topic);
+        this.#lists.delete(topic);
         this.#byTail.delete(tailOf(fact.signed));
         this.#digest = null;
       }
@@ -281,6 +302,8 @@ export class Facts {
     if (replaced !== undefined) this.#byTail.delete(tailOf(replaced.signed));
     this.#byTail.set(tailOf(fact.signed), fact.signed);
     topics.set(fact.record.topic, fact);
+    this.#lists.delete(fact.record.topic);
+    fact.isOnlyReport = isOnlyReport(fact.record, replaced?.record);
     this.#digest = null;
   }
 
@@ -298,6 +321,14 @@ export interface FactsOptions {
   readonly incarnation: number;
   readonly crypto: Crypto;
   readonly config: Config;
+}
+
+/** Topics that are only shown to users. */
+const reportTopics = new Set(['events', 'audit', 'heartbeat', 'usage']);
+
+function isOnlyReport(record: FactRecord, before: FactRecord | undefined): boolean {
+  if (record.topic !== storageTopic) return reportTopics.has(record.topic);
+  return record.incarnation === before?.incarnation && isOnlyProgress(before.body, record.body);
 }
 
 /** Returns three bytes of the signature, with which a record ends. */

@@ -18,6 +18,7 @@ import {
 import { compareText } from '../../crdt/codec.ts';
 import type { MemberEntry } from './access/admissions.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { isSameValue } from '../../crdt/same-value.ts';
 
 export interface KnownHostsOptions {
   readonly replica: Pick<Replica, 'roster' | 'facts' | 'documents' | 'homeEnv'>;
@@ -42,7 +43,8 @@ interface Environments {
 export class KnownHosts {
   readonly #options: KnownHostsOptions;
   readonly #envViews: EnvViews;
-  readonly #views = new Map<string, readonly HostView[]>();
+  readonly #views = new Map<string, { revision: number; views: readonly HostView[] }>();
+  #revision = 0;
   readonly #former = new Map<string, readonly RemovedHost[]>();
   #environments: Environments | null = null;
 
@@ -55,7 +57,7 @@ export class KnownHosts {
 
   /** Call this when a host's liveness or published status changes. */
   changed(): void {
-    this.#views.clear();
+    this.#revision++;
   }
 
   rosterChanged(): void {
@@ -93,9 +95,13 @@ export class KnownHosts {
     return this.#environments;
   }
 
+  /** Returns the same array until a view changes, so that callers can cache what they compute from it. */
   views(env: string): readonly HostView[] {
-    const views = this.#views.get(env) ?? this.viewsIf(env);
-    this.#views.set(env, views);
+    const known = this.#views.get(env);
+    if (known?.revision === this.#revision) return known.views;
+    const built = this.viewsIf(env);
+    const views = known !== undefined && isSameValue(known.views, built) ? known.views : built;
+    this.#views.set(env, { revision: this.#revision, views });
     return views;
   }
 

@@ -399,9 +399,6 @@ export class Replica {
   }
 }
 
-/** Topics that are only shown to users, and have no effect on what any host runs. */
-const reportTopics = new Set(['events', 'audit', 'heartbeat', 'usage']);
-
 function changeByFacts(facts: readonly StoredFact[]): 'facts' | 'reports' {
-  return facts.every(({ record }) => reportTopics.has(record.topic)) ? 'reports' : 'facts';
+  return facts.every(({ isOnlyReport }) => isOnlyReport) ? 'reports' : 'facts';
 }

@@ -29,9 +29,13 @@ export interface CommandResult {
   readonly code: number | null;
 }
 
-/** The maximum number of idle shells. Additional shells exit when their command finishes. */
-const idleMax = 4;
+/** The maximum number of idle shells. Replication runs the commands of many storages at the same moment. */
+const idleMax = 32;
+/** After each interval, the shells that were not needed in it exit, except for this many. */
+const [keptCount, trimIntervalMs] = [4, 60_000];
 const idle: Shell[] = [];
+let fewestIdle = 0;
+let trimTimer: NodeJS.Timeout | null = null;
 
 /** Runs a command and never rejects. Arguments are never interpreted by the shell. A missing program has exit code 127. */
 export async function launch(
@@ -41,10 +45,22 @@ export async function launch(
 ): Promise<CommandResult> {
   if (options.signal?.aborted === true) return { stdout: '', stderr: 'aborted', code: null };
   const shell = idle.pop() ?? new Shell();
+  fewestIdle = Math.min(fewestIdle, idle.length);
   const ended = await shell.run([program, ...args], options);
   if (shell.isThere && idle.length < idleMax) idle.push(shell);
   else shell.end();
+  trimLater();
   return ended;
+}
+
+function trimLater(): void {
+  if (trimTimer !== null || idle.length <= keptCount) return;
+  fewestIdle = idle.length;
+  trimTimer = setTimeout(() => {
+    trimTimer = null;
+    for (const shell of idle.splice(0, Math.min(fewestIdle, idle.length - keptCount))) shell.end();
+    trimLater();
+  }, trimIntervalMs).unref();
 }
 
 /** Stops the idle shells, so that later commands inherit the current environment of this process. */

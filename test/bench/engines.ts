@@ -215,7 +215,7 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
     engines: [] as number[],
     nomad: [] as number[],
   };
-  const cpu: CpuSeconds[] = [];
+  const cpu: Omit<CpuSeconds, 'processes'>[] = [];
   const swarm = await Swarm.form(cluster.bed.hosts);
   await swarm.createOverlay(overlay);
   const nomad = await Nomad.form(cluster.bed.hosts);

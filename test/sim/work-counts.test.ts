@@ -47,3 +47,47 @@ test('deploying 30 services takes few passes, and an idle minute takes none', as
       expect.soft(after[name] - before[name], `${name} per ${phase}`).toBeLessThanOrEqual(limit);
   }
 });
+
+test('a change to one of twelve storages is replicated without a pass over the plan', async () => {
+  const lines = (fields: (name: string) => string) =>
+    Array.from({ length: 12 }, (_, n) => `  p${n}: { role: web, ${fields(`p${n}`)} }`).join('\n');
+  const placement = 'placement: { policy: order, hosts: [h1] }';
+  const desired = `apiVersion: trellis/v1
+storage:
+${lines((name) => `path: /srv/${name}, driver: sync, exclusive: true, ${placement}`)}
+services:
+${lines((name) => `image: 'demo/web:1', follows: ${name}, mounts: { /data: data }`)}`;
+  const changes = Array.from({ length: 10 }, (_, n) => [
+    `h1: write /srv/p0/data/log ${n}`,
+    'wait: 3',
+  ]);
+  await using thread = new SimulatorThread();
+  const outputs = await thread.runScript({
+    hosts: ['h1', 'h2', 'h3'],
+    files: { ...files, '/root/trellis.yaml': desired },
+    steps: [
+      ...steps.slice(0, 8),
+      'wait: 60',
+      'count',
+      'wait: 30',
+      'count',
+      ...changes.flat(),
+      'count',
+    ],
+    timing: { timerStepMs: 10, startSpacingMs: 0 },
+  });
+  expect(outputs.filter(({ code }) => code !== 0)).toEqual([]);
+  const [start, idle, end] = outputs
+    .slice(-24)
+    .flatMap(({ step, text }) => (step === 'count' ? JSON.parse(text) : []));
+  const perChange = (name: string) => (end[name] - 2 * idle[name] + start[name]) / changes.length;
+  // A snapshot, two transfers with a flush each, and the deletions on three hosts.
+  expect(perChange('programs')).toBeGreaterThanOrEqual(7);
+  for (const [name, limit] of Object.entries({
+    evaluations: 0,
+    renders: 0,
+    engineCalls: 1,
+    programs: 11,
+  }))
+    expect.soft(perChange(name), `${name} per change`).toBeLessThanOrEqual(limit);
+});

@@ -48,7 +48,7 @@ while (my $client = $server->accept) {
 
 /** Writes twice a second. It looks the domain up for every request, so its times include no TTL. */
 const client = String.raw`for id in $(seq 100000); do
-  sleep 0.5 & curl -fsm 2 "shop.test/$id" && date "+$id %s%3N"; wait; done`;
+  sleep 0.5 & [ ! -e /tmp/paused ] && curl -fsm 2 "shop.test/$id" && date "+$id %s%3N"; wait; done`;
 
 const patiently = { withinMs: 240_000, everyMs: 500 };
 
@@ -107,11 +107,11 @@ export class ThreeSites {
   }
 
   async withoutWrites<T>(work: () => Promise<T>): Promise<T> {
-    await this.#writer?.signal('STOP');
+    await this.#outside.mustExec('touch /tmp/paused');
     try {
       return await work();
     } finally {
-      await this.#writer?.signal('CONT');
+      await this.#outside.mustExec('rm /tmp/paused');
     }
   }
 

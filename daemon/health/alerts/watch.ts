@@ -81,7 +81,7 @@ export class AlertWatch {
     this.#stops = [
       node.onChange((isOnlyReports) => {
         this.#hasChanged ||= !isOnlyReports;
-        this.#quietUntilMs = 0;
+        this.#quietUntilMs = isOnlyReports ? Math.min(this.#quietUntilMs, this.#slowDueMs) : 0;
       }),
       leases.onChange(() => (this.#quietUntilMs = 0)),
       new Timers(clock).every(checkIntervalMs, () => this.#tick()),

@@ -230,12 +230,17 @@ function computeCandidates(world: LeaseWorld, subject: LeaseSubject): Candidates
     storageUses: rememberedNumbers(world.node, 'uses'),
     kept: keptDataOf(world.node),
   };
-  return candidatesFor(found, inputs, {
-    ...emptyDynamics,
-    files: filesNow(found, inputs, known, lastHolder),
-    lastHolder,
-    frozen: new Set(frozen.map(([id]) => id)),
-  });
+  return candidatesFor(
+    found,
+    inputs,
+    {
+      ...emptyDynamics,
+      files: filesNow(found, inputs, known, lastHolder),
+      lastHolder,
+      frozen: new Set(frozen.map(([id]) => id)),
+    },
+    world.node.self.host,
+  );
 }
 
 function subjectsOf(

@@ -1,14 +1,18 @@
 /** Reads the reports of all hosts on one replicated storage, and finds its primary. */
-import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import {
+  rowIn,
+  storageTopic,
+  type ReplicationMethod,
+  type StorageFact,
+} from '../../../crdt/facts/storage-fact.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
-import { storageFactOf, storageLease } from '../../exclusive/storage-facts.ts';
+import { storageFactOf, storageLease, reportersByStorage } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
 import { holderOfStorage, type LeaseWorld } from './lease-view.ts';
-import { envMembers } from '../../exclusive/members.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import { isReplicaHost } from '../../../crdt/replica-hosts.ts';
 
@@ -39,13 +43,18 @@ export function keepsCopy(
 
 /** Returns the reports of the hosts that should have a copy, and of any others that still manage one. */
 export function reportsOn(node: NodeApi, storage: Storage): readonly HostReport[] {
-  return envMembers(node).flatMap((host) => {
+  const reporters = reportersByStorage(node.facts(storageTopic)).get(storage.id);
+  const inputs = node.committedPlan()?.inputs;
+  const found: HostReport[] = [];
+  for (const host of node.hosts()) {
+    const isKeeper =
+      isReplicaHost(inputs, storage.id, host.id) && host.roles.includes(storage.role);
+    if (host.liveness === 'left' || !(isKeeper || reporters?.has(host.node) === true)) continue;
     const fact = storageFactOf(node, host);
-    const row = fact?.storage.find((one) => one.id === storage.id);
-    return keepsCopy(node, storage, host) || isInvolved(node, host, row)
-      ? [{ host, fact, row }]
-      : [];
-  });
+    const row = rowIn(fact, storage.id);
+    if (isKeeper || isInvolved(node, host, row)) found.push({ host, fact, row });
+  }
+  return found;
 }
 
 /** False for a host that only looks for the files of a new storage, and has none. */

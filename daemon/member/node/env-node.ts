@@ -3,7 +3,7 @@ import { clusterDoc } from '../../../crdt/environments.ts';
 import type { NodeId } from '../../../crdt/ids.ts';
 import { storageFilesOf } from '../../exclusive/storage-facts.ts';
 import { hostNames } from '../host-names.ts';
-import type { DocName, NodeApi } from '../../node-api.ts';
+import type { DocName, NodeApi, FactEntry } from '../../node-api.ts';
 import { isDataKnown } from '../../plan/data/volume-data.ts';
 import type { PlanningLeases } from '../../plan/leases/planning-leases.ts';
 import type { PlanningOptions } from '../../plan/planning-options.ts';
@@ -19,6 +19,8 @@ import type { Replica } from '../../replication/replica.ts';
 import { spreadOf } from '../../replication/replication-progress.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { replicaReportsOf } from '../../exclusive/replica-reports.ts';
+import { derived } from '../../../crdt/memoized.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 export interface NodeParts {
   readonly replica: Replica;
@@ -36,6 +38,10 @@ export abstract class EnvNode {
   protected abstract readonly planning: Planning;
   protected abstract readonly leases: PlanningLeases;
   #past: PastEdits | null = null;
+  readonly #ofEnv = derived(
+    (_all: readonly FactEntry[]) => [this.hosts()],
+    (all) => all.filter(({ owner }) => this.#has(owner)),
+  );
 
   get homeEnv(): string {
     return this.parts.replica.homeEnv();
@@ -61,12 +67,10 @@ export abstract class EnvNode {
     this.environments().flatMap((env) => this.parts.hostList.views(env));
   formerHosts: NodeApi['formerHosts'] = () => this.parts.hostList.former(this.env);
   members: NodeApi['members'] = () => this.parts.hostList.members(this.env);
-  facts: NodeApi['facts'] = (topic) => {
-    const { env, parts } = this;
-    return parts.replica.facts
-      .all(topic, parts.nowMs())
-      .filter(({ owner }) => this.#has(owner, env));
-  };
+  facts: NodeApi['facts'] = <Fact>(topic: Topic<Fact>) =>
+    this.#ofEnv(
+      this.parts.replica.facts.all(topic, this.parts.nowMs()),
+    ) as readonly FactEntry<Fact>[];
   fact: NodeApi['fact'] = (topic, owner) =>
     this.parts.replica.facts.get(topic, owner, this.parts.nowMs());
   publishFact: NodeApi['publishFact'] = (topic, value) => this.parts.replica.publish(topic, value);
@@ -141,7 +145,7 @@ export abstract class EnvNode {
     return [clusterDoc, `env/${this.env}`];
   }
 
-  #has(node: NodeId, env = this.env): boolean {
-    return (this.parts.replica.roster.memberEver(node)?.record.env ?? '') === env;
+  #has(node: NodeId): boolean {
+    return (this.parts.replica.roster.memberEver(node)?.record.env ?? '') === this.env;
   }
 }

@@ -71,10 +71,12 @@ export function candidatesOf(
   return candidatesFor(found, inputs, dynamic);
 }
 
+/** With `asker`, `passedOver` omits the other hosts that have no copy, so that the time does not grow with the cluster. */
 export function candidatesFor(
   subject: LeaseSubject,
   inputs: PlanInputs,
   dynamic: CandidateDynamics,
+  asker?: HostId,
 ): Candidates {
   const view = new LeaseView(subject, inputs, dynamic);
   const later = laterView(subject, inputs, dynamic);
@@ -82,7 +84,14 @@ export function candidatesFor(
   const passedOver: PassedOver[] = [];
   let leaver: Leaving | null = null;
   const awaited: PlanHost[] = [];
-  for (const host of inputs.hosts) {
+  const listed = inputs.replicaHosts?.[subject.id]?.hosts;
+  const considered =
+    asker === undefined || listed === undefined
+      ? inputs.hosts
+      : [...new Set([...listed, asker, dynamic.lastHolder ?? asker])].flatMap(
+          (id) => view.hostOf(id) ?? [],
+        );
+  for (const host of considered) {
     // Count a host as a possible successor even if it has no replica of the storage yet. It can only get one if the
     // current holder stays the primary long enough to send it.
     if (later.refusal(host) === null) awaited.push(host);

@@ -8,6 +8,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { GuardStatus, LeaseState, LeaseStatus } from '../../lease/guard-api.ts';
 import type { Epoch, LeaseName } from '../../lease/model.ts';
 import type { Holder } from './leases.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 const heldStates: ReadonlySet<string> = new Set<LeaseState>([
   'opening',
@@ -35,23 +36,25 @@ export function isOpenHere(lease: Pick<LeaseStatus, 'state' | 'onLoss' | 'gate'>
   return isHeld(lease) || runsWithoutLease(lease);
 }
 
-export function holdersOf(
-  reported: readonly {
-    readonly host: HostId;
-    readonly fact: {
-      readonly held: readonly { readonly name: LeaseName; readonly epoch: Epoch }[];
-    };
-  }[],
-): ReadonlyMap<LeaseName, Holder> {
-  const holders = new Map<LeaseName, Holder>();
-  for (const { host, fact } of reported) {
-    for (const { name, epoch } of fact.held) {
-      const known = holders.get(name);
-      if (known === undefined || epoch > known.epoch) holders.set(name, { host, epoch });
+export const holdersOf = memoized(
+  (
+    reported: readonly {
+      readonly host: HostId;
+      readonly fact: {
+        readonly held: readonly { readonly name: LeaseName; readonly epoch: Epoch }[];
+      };
+    }[],
+  ): ReadonlyMap<LeaseName, Holder> => {
+    const holders = new Map<LeaseName, Holder>();
+    for (const { host, fact } of reported) {
+      for (const { name, epoch } of fact.held) {
+        const known = holders.get(name);
+        if (known === undefined || epoch > known.epoch) holders.set(name, { host, epoch });
+      }
     }
-  }
-  return holders;
-}
+    return holders;
+  },
+);
 
 export interface KnownHolders {
   readonly self: HostId;

@@ -39,6 +39,7 @@ interface KnownInvolvement extends Involvement {
 export class LeaseInvolvement {
   readonly #options: PlanningOptions;
   readonly #hosts: HostReports;
+  #sources: readonly unknown[] = [];
   #inputsKey = '';
   #inputs: PlanInputs | null = null;
   #involvement: KnownInvolvement | null = null;
@@ -55,8 +56,10 @@ export class LeaseInvolvement {
   inputs(): PlanInputs | null {
     const committed = this.#options.committed();
     if (committed === null) return null;
-    const ids = this.#hosts
-      .members()
+    const members = this.#hosts.members();
+    if (this.#sources[0] === committed && this.#sources[1] === members) return this.#inputs;
+    this.#sources = [committed, members];
+    const ids = members
       .filter(({ id, liveness }) => id === this.#options.self || liveness !== 'dead')
       .map(({ id }) => id);
     const key = `${committed.pointerHash} ${ids.join(' ')}`;

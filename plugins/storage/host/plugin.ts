@@ -45,6 +45,7 @@ import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import { rsyncFault } from './programs.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
+import { Pipes } from './btrfs/pipes.ts';
 
 const publishEveryMs = 500;
 /**
@@ -67,9 +68,10 @@ export function storagePlugin(ports: StoragePorts): Plugin<RunningStorage> {
       const relay = await writeRelay(join(context.stateDir, 'bin'));
       const reserved = [...ports.reserved, defaultPoolDirectory];
       const paths = new StoragePaths(context, { ...ports, reserved });
-      const pipes = join(context.stateDir, 'pipes');
-      await rm(pipes, { recursive: true, force: true });
-      await mkdir(pipes, { mode: 0o700 });
+      const pipeDirectory = join(context.stateDir, 'pipes');
+      await rm(pipeDirectory, { recursive: true, force: true });
+      await mkdir(pipeDirectory, { mode: 0o700 });
+      const pipes = new Pipes(pipeDirectory);
       const support = new SnapshotSupport(context, ports.mountProblem);
       await support.start();
       const changes = new Changes(() => context.clock.monotonicMs());
@@ -567,7 +569,9 @@ class Storage implements RunningStorage {
       this.#context.log.warn('storage.look-failed', { storage: id, reason: String(error) });
     }
     this.#polling.delete(id);
-    if (managed.desired.epoch !== null) managed.confirmCopies();
+    // The next regular publication is soon enough for a standby, whose transfers are published when they end.
+    if (managed.desired.epoch === null) return;
+    managed.confirmCopies();
     this.#publishSoon();
   }
 

@@ -66,6 +66,6 @@ export class ReplicationScheduler {
 
   #isOnline(source: HostId | undefined): boolean {
     const facts = this.#parts.ports.facts();
-    return facts.some(({ host, ageMs }) => host === source && ageMs < onlineMsMax);
+    return facts.some((one) => one.host === source && one.ageMs < onlineMsMax);
   }
 }

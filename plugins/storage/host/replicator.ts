@@ -8,13 +8,14 @@ import type { StoragePorts, StorageStream } from './ports.ts';
 import type { DirectoryIdentity } from './directory-identity.ts';
 import type { Active, StorageStatus } from './storage-status.ts';
 import type { CopyRequest } from './wire.ts';
+import type { Pipes } from './btrfs/pipes.ts';
 
 export interface HostParts {
   readonly context: PluginContext;
   readonly ports: StoragePorts;
   /** The path of the script that rsync uses as its remote shell to reach the other host. */
   readonly relay: string;
-  readonly pipes: string;
+  readonly pipes: Pipes;
   readonly changes: Changes;
   /** Returns why this host cannot use snapshots for any storage, or null if it can. */
   readonly hostProblem: () => string | null;

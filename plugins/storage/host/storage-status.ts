@@ -3,14 +3,15 @@
  * desired state and what other hosts have reported. It performs no I/O, so both `managed.ts` and the simulator use it.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type {
-  ConfirmedCopy,
-  Failover,
-  InheritedVersion,
-  QuarantinedCopy,
-  ReplicationMethod,
-  StorageVersion,
-  StorageFactRow,
+import {
+  rowIn,
+  type ConfirmedCopy,
+  type Failover,
+  type InheritedVersion,
+  type QuarantinedCopy,
+  type ReplicationMethod,
+  type StorageVersion,
+  type StorageFactRow,
 } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../api.ts';
 import { notActive } from './copy-error.ts';
@@ -278,7 +279,7 @@ export class StorageStatus {
 
   standbyVersions(facts: readonly HostStatus[]): readonly StandbyVersion[] {
     return facts.flatMap(({ host, fact }) => {
-      const row = fact.storage.find(({ id }) => id === this.desired.id);
+      const row = rowIn(fact, this.desired.id);
       const isReplica = row?.state === 'replica' || row?.hasReplica === true;
       return isReplica && host !== this.#self
         ? [{ host, epoch: row.epoch, version: row.version }]

@@ -4,12 +4,13 @@
  * Times are by this host's clock.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type {
-  InheritedVersion,
-  ReplicationMethod,
-  StorageFact,
-  StorageFactRow,
-  StorageVersion,
+import {
+  rowIn,
+  type InheritedVersion,
+  type ReplicationMethod,
+  type StorageFact,
+  type StorageFactRow,
+  type StorageVersion,
 } from '../../../crdt/facts/storage-fact.ts';
 import { isIn, type StorageState } from './state.ts';
 
@@ -81,16 +82,16 @@ export class VersionTracker {
     nowMs: number,
     heldAgoMs: number | null = null,
   ): void {
-    for (const { host, ageMs, fact } of facts) {
-      const row = fact.storage.find((one) => one.id === id);
+    for (const status of facts) {
+      const row = rowIn(status.fact, id);
       if (row === undefined) continue;
       if (row.newest !== undefined) this.#raise(row.newest);
       if (row.state !== 'active' && row.state !== 'replica') continue;
       this.#raise(row);
       if (row.state !== 'active' || row.epoch !== this.#epoch) continue;
       this.#isLost = row.isLost === true;
-      this.primary = { host, epoch: row.epoch, method: row.method ?? 'rsync' };
-      this.#recordReport(row, nowMs - ageMs);
+      this.primary = { host: status.host, epoch: row.epoch, method: row.method ?? 'rsync' };
+      this.#recordReport(row, nowMs - status.ageMs);
       if (Number.isFinite(row.bytes)) this.bytes = row.bytes;
       if (row.from !== undefined)
         this.#origin = {

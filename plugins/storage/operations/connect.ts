@@ -6,7 +6,7 @@ import type { HostId, NodeId, ObjectId } from '../../../crdt/ids.ts';
 import { copySetsLevel, firstLevel } from '../../../crdt/levels.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import { mountProblem } from '../../../daemon/system/container.ts';
-import type { StoragePorts } from '../host/ports.ts';
+import type { StoragePorts, HostStatus } from '../host/ports.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { HostContext } from '../../../daemon/process/plugin.ts';
 import { pauseEveryMs } from '../../../daemon/lease/holder/gate.ts';
@@ -18,6 +18,8 @@ import {
   storageFactFilter,
   storageLease,
 } from '../../../daemon/exclusive/storage-facts.ts';
+import { derived } from '../../../crdt/memoized.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 export function storagePorts(context: HostContext): StoragePorts {
   const { node, network } = context.member;
@@ -63,22 +65,38 @@ export function storagePorts(context: HostContext): StoragePorts {
         ...uses.map(({ use = 0 }) => use),
       );
     },
-    facts: () => {
-      const filter = storageFactFilter(node);
-      const seen = new Map(node.members().map((member) => [member.node, member.lastSeenMs]));
-      return node.facts(storageTopic).flatMap((entry) => {
-        const { owner, ageMs, value } = entry;
-        const host = hostOf(owner);
-        if (host === undefined) return [];
-        // A host publishes its status only when it changes, so the status is known to be current as of the last contact
-        // with that host, unless the daemon that published it is gone.
-        const seenMs = isOfEarlierRun(node, entry) ? null : seen.get(owner);
-        const heardMs = Math.min(ageMs, seenMs ?? Infinity);
-        return [{ host, ageMs: heardMs, fact: filter(host, value) }];
-      });
-    },
+    facts: () => statusOfHosts(context),
   };
 }
+
+const statusOfHosts = derived(
+  ({ member: { node } }: HostContext) => [
+    node.hosts(),
+    node.facts(storageTopic),
+    node.facts(hostTopic),
+    node.leaseGrants(),
+  ],
+  ({ member: { node }, clock }): readonly HostStatus[] => {
+    const filter = storageFactFilter(node);
+    const hosts = new Map(node.hosts().map((host) => [host.node, host.id]));
+    return node.facts(storageTopic).flatMap((entry) => {
+      const host = hosts.get(entry.owner);
+      if (host === undefined) return [];
+      const isCurrent = !isOfEarlierRun(node, entry);
+      return {
+        host,
+        fact: filter(host, entry.value),
+        // A host publishes its status only when it changes, so the status is known to be current as of the last contact
+        // with that host, unless the daemon that published it is gone.
+        get ageMs() {
+          const heardMs = isCurrent ? node.membership.lastHeardMs(entry.owner) : null;
+          if (isCurrent && host === node.self.host) return 0;
+          return Math.min(entry.ageMs, Math.round(clock.monotonicMs() - (heardMs ?? -Infinity)));
+        },
+      };
+    });
+  },
+);
 
 /**
  * Returns how long ago another host last renewed a storage's lease, according to the local guard

@@ -16,6 +16,7 @@ import {
 } from '../../../plugins/storage/host/btrfs/commands.ts';
 import { receiveSnapshot, sendSnapshot } from '../../../plugins/storage/host/btrfs/transfer.ts';
 import { mountAt } from '../../../plugins/shared/disks.ts';
+import { Pipes } from '../../../plugins/storage/host/btrfs/pipes.ts';
 
 /** The functions of `node:fs` that the cases use. */
 export interface Files {
@@ -87,7 +88,7 @@ class Pool {
     const chunks: Uint8Array[] = [];
     const files = { files: this.at(name), parent: parent === undefined ? null : this.at(parent) };
     await sendSnapshot(
-      { ...files, pipes: this.#directory },
+      { ...files, pipes: new Pipes(this.#directory) },
       {
         // The first byte is the type of the message.
         send: async (message) => void chunks.push(message.subarray(1)),
@@ -102,7 +103,7 @@ class Pool {
 
   async receive(stream: Buffer): Promise<void> {
     const { signal } = new AbortController();
-    const where = { into: this.point, pipes: this.#directory, signal };
+    const where = { into: this.point, pipes: new Pipes(this.#directory), signal };
     await receiveSnapshot(where, Readable.from([stream]));
   }
 }

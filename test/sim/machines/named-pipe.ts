@@ -7,7 +7,8 @@ import type { Invocation } from './programs.ts';
 const pipes = new WeakMap<Inode, PassThrough>();
 
 export function mkfifo({ args }: Invocation): number {
-  pipes.set(current().machine.files.create(args.at(-1)!, 'file'), new PassThrough());
+  for (const path of args.filter((arg) => arg.startsWith('/')))
+    pipes.set(current().machine.files.create(path, 'file'), new PassThrough());
   return 0;
 }
 

@@ -60,7 +60,7 @@ export class SimulatorThread {
   readonly #worker = new Worker(new URL('worker.ts', import.meta.url), {
     env: { PATH: '/usr/bin' },
     execArgv: [],
-    resourceLimits: { maxYoungGenerationSizeMb: 192 },
+    resourceLimits: { maxYoungGenerationSizeMb: 192, maxOldGenerationSizeMb: 16_384 },
   });
 
   /** Runs one job at a time. */

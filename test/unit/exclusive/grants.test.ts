@@ -148,6 +148,7 @@ describe('voters', () => {
     const states = new Map<HostId, string>(voters.map((host) => [host, 'alive']));
     const node = {
       hosts: () => voters.map((id) => ({ id, node: id, liveness: states.get(id) })),
+      facts: () => [],
       fact: (_: string, owner: HostId) => ({ value: values.get(owner) }),
     } as unknown as Parameters<GrantCache['look']>[0];
     const word = new GrantCache();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
-import type { Storage } from '../../../crdt/objects.ts';
+import type { Storage, Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
 import { adviceToLimitCopies } from '../../../daemon/plan/replicas/advice.ts';
@@ -19,6 +19,7 @@ import {
 } from '../../property/plan/plan-arbitraries.ts';
 import { copyWarnings } from '../../../daemon/plan/replicas/copy-warnings.ts';
 import { adviceToRemoveHost } from '../../../daemon/plan/explain/advice.ts';
+import { secretsOfHost } from '../../../daemon/plan/files/host-secrets.ts';
 
 const range = (length: number) => Array.from({ length }, (_, index) => index);
 const gib = 2 ** 30;
@@ -287,4 +288,13 @@ test('does not advise removing a standby', () => {
       .filter((id) => !world.listed().includes(id))
       .toSorted(),
   );
+});
+
+test('gives the secrets of a project only to the hosts that have a copy', () => {
+  const world = new World('aaaaa').settle();
+  const given = { secrets: [{ name: 'password', version: 'a' }] } as unknown as Service['given'];
+  const services = world.committed!.services.map((service) => ({ ...service, given: given! }));
+  const inputs = { ...world.committed!, services };
+  const receivers = inputs.hosts.filter(({ id }) => secretsOfHost(inputs, id).length > 0);
+  expect(receivers.map(({ id }) => id)).toEqual(world.listed());
 });

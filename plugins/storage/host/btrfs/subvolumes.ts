@@ -14,7 +14,17 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readlink, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import {
+  mkdir,
+  readdir,
+  readlink,
+  rename,
+  rm,
+  rmdir,
+  stat,
+  symlink,
+  writeFile,
+} from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { runTool } from '../../../../daemon/system/tools.ts';
 import { Quarantine } from '../quarantine.ts';
@@ -237,8 +247,8 @@ export class Subvolumes {
 
   /** Creates an empty directory for a new snapshot, which is not listed until `commit` is called. */
   async begin(name: string): Promise<string> {
-    await this.discard(name);
-    await mkdir(this.#partial(name), { mode: 0o700 });
+    const create = (): Promise<unknown> => mkdir(this.#partial(name), { mode: 0o700 });
+    if ((await orNull(create(), ['EEXIST'])) === null) await this.discard(name).then(create);
     return this.#partial(name);
   }
 
@@ -252,8 +262,9 @@ export class Subvolumes {
 
   async remove(names: readonly string[]): Promise<void> {
     await deleteSubvolumes(names.map((name) => this.filesOf(name)));
-    for (const name of names)
-      await rm(join(this.#snapshots, name), { recursive: true, force: true });
+    for (const directory of names.map((name) => join(this.#snapshots, name)))
+      if ((await orNull(rmdir(directory), ['ENOENT', 'ENOTEMPTY', 'ENOTDIR'])) === null)
+        await rm(directory, { recursive: true, force: true });
   }
 
   /**

@@ -2,14 +2,11 @@
  * Connects `btrfs send` and `btrfs receive` to a stream between two hosts. Both use a named pipe, so that they can be
  * started from a small shell: forking the daemon once a second would cost more than the transfer.
  */
-import { randomBytes } from 'node:crypto';
-import { constants, openSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
-import { Socket } from 'node:net';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import type { StorageStream } from '../ports.ts';
 import { bytesPart } from '../wire.ts';
 import { noTimeoutMs, run } from './commands.ts';
+import type { Pipes } from './pipes.ts';
 
 /**
  * Output is batched to this size, because `btrfs send` writes fragmented files in tiny pieces and each message has a
@@ -22,16 +19,16 @@ const messageBytes = 60 << 10;
 export class ReceiveError extends Error {}
 
 /**
- * Sends a snapshot, or its difference from `parent`. `pipes` is a directory for the named pipe.
+ * Sends a snapshot, or its difference from `parent`.
  *
  * On Linux 7.3, two simultaneous sends of one snapshot can silently put zeros into each other's streams. A file lock
  * prevents that, and also covers a send that was aborted but has not exited yet.
  */
 export async function sendSnapshot(
-  { files, parent, pipes }: { files: string; parent: string | null; pipes: string },
+  { files, parent, pipes }: { files: string; parent: string | null; pipes: Pipes },
   stream: StorageStream,
 ): Promise<void> {
-  await using pipe = await openPipe(pipes, 'read');
+  await using pipe = await pipes.open('read');
   const base = parent === null ? [] : ['-p', parent];
   const sending = run(['btrfs', 'send', '-q', ...base, '-f', pipe.path, files], {
     lock: dirname(files),
@@ -56,10 +53,10 @@ export async function sendSnapshot(
 
 /** Receives one snapshot into the directory `into`, to which `btrfs receive` is confined. */
 export async function receiveSnapshot(
-  { into, pipes, signal }: { into: string; pipes: string; signal: AbortSignal },
+  { into, pipes, signal }: { into: string; pipes: Pipes; signal: AbortSignal },
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<void> {
-  await using pipe = await openPipe(pipes, 'write');
+  await using pipe = await pipes.open('write');
   const receiving = run(['btrfs', 'receive', '-e', '--chroot', '-f', pipe.path, into], {
     signal: AbortSignal.any([signal, pipe.closed]),
     timeoutMs: noTimeoutMs,
@@ -72,34 +69,4 @@ export async function receiveSnapshot(
       await new Promise((resolve) => pipe.socket.write(chunk, resolve));
   };
   await Promise.all([receiving, forward()]);
-}
-
-interface Pipe extends AsyncDisposable {
-  readonly path: string;
-  readonly socket: Socket;
-  readonly closed: AbortSignal;
-}
-
-async function openPipe(directory: string, direction: 'read' | 'write'): Promise<Pipe> {
-  const path = join(directory, randomBytes(8).toString('hex'));
-  await run(['mkfifo', '-m', '600', path]);
-  const readable = direction === 'read';
-  // Open the writing end in read-write mode, so that it does not have to wait for a reader.
-  const fd = openSync(
-    path,
-    (readable ? constants.O_RDONLY : constants.O_RDWR) | constants.O_NONBLOCK,
-  );
-  const socket = new Socket({ fd, readable, writable: !readable });
-  const closed = new AbortController();
-  socket.on('error', (error) => closed.abort(error));
-  return {
-    path,
-    socket,
-    closed: closed.signal,
-    [Symbol.asyncDispose]: async () => {
-      closed.abort();
-      socket.destroy();
-      await rm(path, { force: true });
-    },
-  };
 }
