@@ -9,7 +9,7 @@ import type { LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import { leaseNameOf } from '../plan/leases/leases.ts';
 import { leaseTopic, newestChosen } from './facts.ts';
-import { derived } from '../../crdt/memoized.ts';
+import { derived, memoized } from '../../crdt/memoized.ts';
 
 export type CopySetSource = Pick<NodeApi, 'env' | 'self' | 'hosts' | 'facts'>;
 
@@ -24,7 +24,9 @@ type Row = StorageFact['storage'][number];
 type Sets = ReadonlyMap<LeaseName, KnownCopySet>;
 
 /** The last result for each published status. Callers ask once per storage, which would otherwise take quadratic time. */
-const corrected = new WeakMap<StorageFact, { sets: Sets; host: HostId; fact: StorageFact }>();
+const correctedWith = memoized(
+  (_sets: Sets) => new WeakMap<StorageFact, { host: HostId; fact: StorageFact }>(),
+);
 
 /** Returns the newest published set of a storage, or null if there is none, as below feature level 8. */
 export function copySetOf(node: CopySetSource, id: ObjectId): KnownCopySet | null {
@@ -35,8 +37,8 @@ export function copySetOf(node: CopySetSource, id: ObjectId): KnownCopySet | nul
 export function withCopySets(node: CopySetSource, host: HostId, fact: StorageFact): StorageFact {
   const sets = fact.storage.length === 0 ? null : copySetsOf(node);
   if (sets === null || sets.size === 0) return fact;
-  const known = corrected.get(fact);
-  if (known?.sets === sets && known.host === host) return known.fact;
+  const known = correctedWith(sets).get(fact);
+  if (known?.host === host) return known.fact;
   const storage = fact.storage.map((row) => {
     const set = sets.get(leaseNameOf(node.env, { kind: 'storage', id: row.id }));
     const isInSync = set === undefined ? row.isInSync : isCurrent(row, host, set);
@@ -44,7 +46,7 @@ export function withCopySets(node: CopySetSource, host: HostId, fact: StorageFac
   });
   const isSame = storage.every((row, index) => row === fact.storage[index]);
   const result = isSame ? fact : { ...fact, storage };
-  corrected.set(fact, { sets, host, fact: result });
+  correctedWith(sets).set(fact, { host, fact: result });
   return result;
 }
 

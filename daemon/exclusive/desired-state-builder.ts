@@ -2,7 +2,7 @@
  * Builds the desired state for this host's guard from the cluster state: the leases, which of them this host may
  * acquire now, and which hosts should vote. If this host has to wait for something, the reason is included.
  */
-import type { HostId } from '../../crdt/ids.ts';
+import type { HostId, NodeId } from '../../crdt/ids.ts';
 import { timeoutFactor } from '../base/timeout-factor.ts';
 import { nextWanted, type VoterHost } from '../lease/chain/voters.ts';
 import { isServiceOrStorageLease, type LeaseName } from '../lease/model.ts';
@@ -27,6 +27,7 @@ import { leaseFactsOf } from './reported-leases.ts';
 import type { Reason } from '../../crdt/reason.ts';
 import { failureDomainOf, maySpreadVoters } from '../../crdt/failure-domains.ts';
 import type { GuardDesired } from '../lease/guard-api.ts';
+import { plannerLeaseOf } from '../plan/leases/leases.ts';
 
 export interface PushedState {
   readonly input: LeaseDesiredInput;
@@ -233,4 +234,32 @@ export class DesiredStateBuilder {
       };
     });
   }
+}
+
+/** Whether time alone will change nothing, because every lease that this host could hold is where it belongs. */
+export function areSettled({ input, outlooks, desired }: PushedState): boolean {
+  const { self, env, hosts, ownHeld } = input;
+  return (
+    (!ownHeld.has(plannerLeaseOf(env)) || hosts.every(({ liveness }) => liveness === 'alive')) &&
+    desired.leases.every(
+      ({ mayAcquire, candidates }) => mayAcquire || !candidates.includes(self),
+    ) &&
+    outlooks.every(
+      ({ subject, candidates }) =>
+        !ownHeld.has(subject.lease) ||
+        (candidates.leaving === null &&
+          candidates.hosts.includes(self) &&
+          subject.settings.preemptAfterMs === null),
+    )
+  );
+}
+
+/** Returns the holders of the replicated storage of which this host has a copy. */
+export function primariesOf({ input, desired }: PushedState): ReadonlySet<NodeId> {
+  const holders = new Set(
+    desired.leases.map(({ name, isReplicated, gate }) =>
+      isReplicated === true && gate !== null ? input.holders.get(name)?.host : undefined,
+    ),
+  );
+  return new Set(input.hosts.flatMap(({ id, node }) => (holders.has(id) ? node : [])));
 }

@@ -92,15 +92,17 @@ export interface LeaseDesiredInput extends FilesInput {
 export interface LeaseEvaluation {
   readonly subject: LeaseSubject;
   readonly candidates: Candidates;
+  /** The state from which the candidates were chosen. */
+  readonly dynamics?: CandidateDynamics;
 }
 
 export function evaluateLeases(input: LeaseDesiredInput): readonly LeaseEvaluation[] {
   const { inputs } = input;
   if (inputs === null) return [];
-  return [...leaseSubjects(inputs).values()].slice(0, leaseLimits.leasesMax - 1).map((subject) => ({
-    subject,
-    candidates: candidatesFor(subject, inputs, dynamicsOf(subject, input), input.self),
-  }));
+  return [...leaseSubjects(inputs).values()].slice(0, leaseLimits.leasesMax - 1).map((subject) => {
+    const dynamics = dynamicsOf(subject, input);
+    return { subject, dynamics, candidates: candidatesFor(subject, inputs, dynamics, input.self) };
+  });
 }
 
 export function guardDesired(
@@ -201,11 +203,10 @@ function failoverOrder(
  * of service to an outage.
  */
 function forceableOf(
-  { subject, candidates }: LeaseEvaluation,
+  { subject, candidates, dynamics }: LeaseEvaluation,
   input: LeaseDesiredInput,
 ): readonly HostId[] {
-  const dynamics = dynamicsOf(subject, input);
-  if (dynamics.files === null || input.inputs === null) return [];
+  if (dynamics?.files == null || input.inputs === null) return [];
   const able = candidatesFor(subject, input.inputs, { ...dynamics, files: null }, input.self).hosts;
   const { storage } = subject;
   const withCopy = storage?.driver === 'sync' ? input.hostsWithCopy?.(storage.id) : [];

@@ -63,7 +63,7 @@ function storageNow(
     storage,
     files,
     hosts: inputs.hosts,
-    awaited: () => inputs.hosts.filter(({ id }) => mightHold(subject, inputs, id)),
+    isAwaited: (id) => aliveIn(inputs).has(id) && mightHold(subject, inputs, id),
     count: 1,
   });
   if (hosts === null) return null;

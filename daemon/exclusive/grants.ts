@@ -14,7 +14,7 @@ import { majorityOf, type LeaseName } from '../lease/model.ts';
 import { eligibilityOf } from '../plan/placement/eligibility.ts';
 import { leaseNameOf, leaseSubjects } from '../plan/leases/leases.ts';
 import type { Grant, Grants, Holder } from '../plan/leases/leases.ts';
-import { derived } from '../../crdt/memoized.ts';
+import { derived, memoized } from '../../crdt/memoized.ts';
 import type { NodeApi } from '../node-api.ts';
 
 /**
@@ -92,8 +92,8 @@ export function trustedStorageFact(
   { env, grants }: { readonly env: string; readonly grants: Grants | null },
 ): StorageFact {
   if (grants === null || grants.size === 0) return fact;
-  const known = trusted.get(fact);
-  if (known?.grants === grants && known.host === host) return known.fact;
+  const known = trustedWith(grants).get(fact);
+  if (known?.host === host) return known.fact;
   const storage = fact.storage.flatMap((row) => {
     const grant = grants.get(leaseNameOf(env, { kind: 'storage', id: row.id }));
     if (grant === undefined) return [row];
@@ -105,11 +105,13 @@ export function trustedStorageFact(
   });
   const isSame = fact.storage.every((row, index) => row === storage[index]);
   const result = isSame ? fact : { ...fact, storage };
-  trusted.set(fact, { grants, host, fact: result });
+  trustedWith(grants).set(fact, { host, fact: result });
   return result;
 }
 
-const trusted = new WeakMap<StorageFact, { grants: Grants; host: HostId; fact: StorageFact }>();
+const trustedWith = memoized(
+  (_grants: Grants) => new WeakMap<StorageFact, { host: HostId; fact: StorageFact }>(),
+);
 
 /**
  * Caches which host each lease was granted to according to the voters. The result is read very often, so it is

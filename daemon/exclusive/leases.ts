@@ -25,7 +25,7 @@ import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
 import type { Clock, KeyPair, Log, Random, Timer } from '../base/ports.ts';
 import { GrantCache } from './grants.ts';
 import { isGuardOfServiceManager, removeGates } from './guard-process.ts';
-import { DesiredStateBuilder, type PushedState } from './desired-state-builder.ts';
+import { DesiredStateBuilder, areSettled, primariesOf } from './desired-state-builder.ts';
 import { LeaseHolds } from './hold.ts';
 import { ensureLeaseIdentity } from './identity.ts';
 import { envHosts } from './input.ts';
@@ -71,9 +71,11 @@ export interface LeasesOptions {
 const refreshDelayMsMin = 20;
 const refreshDelayMsMax = 500;
 const refreshPauseFactor = 20;
+/** It also grows with the hosts times the storages, because each refresh can make this host report to all others. */
+const refreshPauseMsPerPair = 0.1;
 /** The refresh interval for time-dependent state while any lease is held. */
 const tickMs = 1_000;
-/** The same while no lease moves or waits for anything, and all hosts are alive. */
+/** The same while no lease moves or waits for anything. */
 const settledTickMs = 5_000;
 
 export class Leases implements PlanningLeases {
@@ -324,7 +326,11 @@ export class Leases implements PlanningLeases {
       const { clock } = this.#options;
       const beganMs = clock.monotonicMs();
       this.#refresh();
-      const pauseMs = (clock.monotonicMs() - beganMs) * refreshPauseFactor;
+      const { hosts = [], storage = [] } = this.#options.member.node.leaseInputs() ?? {};
+      const pauseMs = Math.max(
+        (clock.monotonicMs() - beganMs) * refreshPauseFactor,
+        hosts.length * storage.length * refreshPauseMsPerPair,
+      );
       this.#refreshDelayMs = Math.min(refreshDelayMsMax, Math.max(refreshDelayMsMin, pauseMs));
     });
   }
@@ -334,7 +340,10 @@ export class Leases implements PlanningLeases {
     this.link.dropSuperseded();
     this.#ownFact.publish();
     const pushed = this.#desiredState.push();
-    if (pushed !== null) this.#order.onPushed(pushed.desired);
+    if (pushed !== null) {
+      this.#order.onPushed(pushed.desired);
+      this.#options.member.node.membership.watched = primariesOf(pushed);
+    }
     if (pushed !== null && !this.#desiredState.isLeaving)
       this.#moves.look(pushed.input, pushed.outlooks, this.#starts.failing, (lease) =>
         this.runner.isBusy(lease),
@@ -529,22 +538,4 @@ export class Leases implements PlanningLeases {
 /** Returns the parent of the per-lease directories, in which the guard process tells workloads about their lease. */
 export function leaseRootOf(runDir: string): string {
   return join(runDir, 'guard', guardRunFiles.leases);
-}
-
-/** Whether time alone will change nothing, because every lease that this host could hold is where it belongs. */
-function areSettled({ input, outlooks, desired }: PushedState): boolean {
-  const { self, hosts, ownHeld } = input;
-  return (
-    hosts.every(({ liveness }) => liveness === 'alive') &&
-    desired.leases.every(
-      ({ mayAcquire, candidates }) => mayAcquire || !candidates.includes(self),
-    ) &&
-    outlooks.every(
-      ({ subject, candidates }) =>
-        !ownHeld.has(subject.lease) ||
-        (candidates.leaving === null &&
-          candidates.hosts.includes(self) &&
-          subject.settings.preemptAfterMs === null),
-    )
-  );
 }

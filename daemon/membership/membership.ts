@@ -69,6 +69,8 @@ const syncIntervalMs = 30_000;
 const starvedHealthMax = 3;
 
 export class Membership {
+  /** These members are also probed in every round in which they were silent, however large the cluster is. */
+  watched: ReadonlySet<NodeId> = new Set();
   readonly #options: MembershipOptions;
   readonly #health = new LocalHealth();
   readonly #table: LivenessTable;
@@ -307,6 +309,12 @@ export class Membership {
     this.#roundDueMs = nowMs + this.#health.scaled(this.#options.config.probeIntervalMs);
     const next = nextToProbe(this.#table.members(), (id) => this.#prober.isProbing(id));
     if (next !== null) this.#probe(next, nowMs);
+    const silentSinceMs = nowMs - 0.9 * this.#options.config.probeIntervalMs;
+    for (const id of this.watched) {
+      const member = this.#table.get(id);
+      if (member?.status !== 'alive' || this.#prober.isProbing(id)) continue;
+      if ((member.lastHeardMs ?? nowMs) < silentSinceMs) this.#probe(member, nowMs);
+    }
   }
 
   #probe(member: Member, nowMs: number): void {

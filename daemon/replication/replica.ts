@@ -230,7 +230,7 @@ export class Replica {
       this.#options.ports.log.error('fact.too-large', { topic });
       return;
     }
-    this.sync.spread({ f: [fact] }, this.#nowMs(), null);
+    this.sync.spreadOwn(fact, this.#nowMs());
     this.#options.onChange(changeByFacts([fact]));
     if (topic === 'host') this.#saveAddresses();
   }

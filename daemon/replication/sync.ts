@@ -26,6 +26,7 @@ import type { DetailMessage, Message, PushMessage, SummaryMessage } from './wire
 import { packHashes, unpackHashes } from './access/authorization.ts';
 import { ownEntry } from './own-entry.ts';
 import { idleScale } from '../base/idle-scale.ts';
+import { storageTopic, storageEpochsTopic } from '../../crdt/facts/storage-fact.ts';
 
 /**
  * The minimum interval between polls of a peer while an operator waits for a change to be replicated. Polling faster
@@ -48,6 +49,15 @@ const summaryFreshMs = 60_000;
  * differences. Otherwise, every peer would send the whole state to a host that connects.
  */
 const exchangesPerRoundMax = 4;
+/**
+ * In a large cluster, a host spreads these large and often changing facts at most once in this many milliseconds per
+ * member, because their total cost grows with the square of the cluster's size. At most `pacedMembersMax` count.
+ */
+const paceMsPerMember = new Map<string, number>([
+  [storageTopic, 15],
+  [storageEpochsTopic, 100],
+]);
+const pacedMembersMax = 100;
 
 export interface SyncOptions {
   readonly clusterId: ClusterId;
@@ -82,6 +92,8 @@ export class Sync {
   #rounds = 0;
   readonly #factsToRelay: StoredFact[] = [];
   #nextRelayMs = 0;
+  /** When each paced topic may be spread again, and this host's fact that waits for that. */
+  readonly #paced = new Map<string, { readonly atMs: number; waiting?: StoredFact }>();
   #thisRound = { greeted: 0, followedUp: 0 };
 
   constructor(options: SyncOptions) {
@@ -95,6 +107,7 @@ export class Sync {
   /** Starts the periodic state comparison with a random peer if it is due, and returns when to call again. */
   tick(nowMs: number): number {
     this.#relayFacts(nowMs);
+    for (const { waiting } of this.#paced.values()) if (waiting) this.spreadOwn(waiting, nowMs);
     if (nowMs >= this.#nextRoundMs) {
       this.#thisRound = { greeted: 0, followedUp: 0 };
       const peers = this.#options.network.connected().toSorted(compareText);
@@ -113,7 +126,23 @@ export class Sync {
     return Math.min(
       this.#nextRoundMs,
       this.#factsToRelay.length > 0 ? this.#nextRelayMs : Infinity,
+      ...this.#paced.values().map(({ atMs, waiting }) => (waiting ? atMs : Infinity)),
     );
+  }
+
+  /** Gossips a fact that this host has published. */
+  spreadOwn(fact: StoredFact, nowMs: number): void {
+    const { topic } = fact.record;
+    const paced = this.#paced.get(topic);
+    if (paced !== undefined && nowMs < paced.atMs) {
+      paced.waiting = fact;
+      return;
+    }
+    const members = Math.min(pacedMembersMax, this.#options.roster.members().size);
+    const paceMs = this.isLarge ? members * (paceMsPerMember.get(topic) ?? 0) : 0;
+    if (paceMs > 0) this.#paced.set(topic, { atMs: nowMs + paceMs });
+    else this.#paced.delete(topic);
+    this.spread({ f: [fact] }, nowMs, null);
   }
 
   #relayFacts(nowMs: number): void {
@@ -123,7 +152,9 @@ export class Sync {
       const frame = encodeMessage(this.#options.clusterId, push);
       for (const peer of this.#targets(null)) this.#options.network.send(peer, frame);
     });
-    for (const fact of this.#factsToRelay.splice(0)) packer.add('f', aged(fact, nowMs));
+    for (const fact of this.#factsToRelay.splice(0))
+      if (this.#options.facts.stored(fact.owner, fact.record.topic) === fact)
+        packer.add('f', aged(fact, nowMs));
     packer.flush();
   }
 

@@ -35,7 +35,7 @@ function digest(algorithm: 'sha256' | 'sha512', bytes: Uint8Array): Uint8Array {
 }
 
 function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
-  const out = new Uint8Array(a.length + b.length);
+  const out = Buffer.allocUnsafe(a.length + b.length);
   out.set(a);
   out.set(b, a.length);
   return out;

@@ -125,27 +125,24 @@ function exclusiveWork(node: NodeApi): AlertWork[] {
     services: [...view.services.values()],
     storage: [...view.storage.values()],
   };
+  const reported = Map.groupBy(
+    aliveHosts(node).flatMap((host) =>
+      instancesOf(node, host).instances.map((fact) => ({ host: host.id, fact })),
+    ),
+    ({ fact }) => fact.service,
+  );
+  const hostsWhere = (service: string, test: (fact: InstanceFact) => boolean): HostId[] => [
+    ...new Set(reported.get(service)?.flatMap(({ host, fact }) => (test(fact) ? host : []))),
+  ];
   return [...leaseSubjects(inputs).values()].flatMap(({ lease, services, settings }) =>
     services.map(({ name, isEnabled }) => ({
       lease,
       service: name,
       isEnabled,
-      runsOn: hostsWhere(node, name, ({ state }) => state === 'running'),
+      runsOn: hostsWhere(name, ({ state }) => state === 'running'),
       waitsForSecretsOn:
-        view.secrets.size === 0 ? [] : hostsWhere(node, name, (fact) => 'missingSecrets' in fact),
+        view.secrets.size === 0 ? [] : hostsWhere(name, (fact) => 'missingSecrets' in fact),
       movesWithoutDaemon: settings.onDaemonDown === 'move',
     })),
   );
-}
-
-function hostsWhere(
-  node: NodeApi,
-  service: string,
-  test: (fact: InstanceFact) => boolean,
-): HostId[] {
-  return aliveHosts(node)
-    .filter((host) =>
-      instancesOf(node, host).instances.some((fact) => fact.service === service && test(fact)),
-    )
-    .map(({ id }) => id);
 }

@@ -43,6 +43,8 @@ import { kindOfProblem } from '../../base/problem-codes/table.ts';
 const checkIntervalMs = 1_000;
 const restMsMax = 2_500;
 const slowIntervalMs = 5_000;
+/** Every host checks the whole cluster, so those of a large one check less often. */
+const restMsPerHost = 45;
 /** While all is well and nothing changes, only the passing of time can cause an alert, such as an overdue backup. */
 const quietIntervalMs = 15_000;
 /** Several hosts raise the alert of a service, so that it outlasts the failure or restart of one. */
@@ -95,7 +97,9 @@ export class AlertWatch {
     if (beganMs < this.#quietUntilMs && this.#options.faults().length === 0) return;
     this.look();
     // Many starting services make the check slow just when the host is busiest.
-    this.#restUntilMs = beganMs + Math.min(restMsMax, 200 * (clock.monotonicMs() - beganMs));
+    const busyMs = Math.min(restMsMax, 200 * (clock.monotonicMs() - beganMs));
+    const sizeMs = Math.min(slowIntervalMs, restMsPerHost * this.#options.node.hosts().length);
+    this.#restUntilMs = beganMs + Math.max(busyMs, sizeMs);
   }
 
   stop(): void {

@@ -4,11 +4,11 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import { storageTopic, type StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
+import { storageTopic, rowIn, type StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import { type HostView, isOnline } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { storageFactOf } from '../../exclusive/storage-facts.ts';
+import { storageFactOf, reportersByStorage } from '../../exclusive/storage-facts.ts';
 import { copySetOf } from '../../exclusive/copy-sets.ts';
 import { isoTime } from '../../base/format-time.ts';
 import { envMembers } from '../../exclusive/members.ts';
@@ -42,9 +42,12 @@ export function replicasOf(
 ): readonly HostReplica[] {
   const isCopied = storage.driver === 'sync';
   const set = isCopied ? copySetOf(node, storage.id) : null;
+  const reporters = reportersByStorage(node.facts(storageTopic)).get(storage.id);
   return envMembers(node)
     .flatMap((host) => {
-      const row = storageFactOf(node, host)?.storage.find(({ id }) => id === storage.id);
+      const row = reporters?.has(host.node)
+        ? rowIn(storageFactOf(node, host), storage.id)
+        : undefined;
       if (row !== undefined) return [toHostReplica(node, host, row, isCopied)];
       return set?.hosts.includes(host.id) === true ? [unreportedCopy(host, set.epoch)] : [];
     })

@@ -12,6 +12,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import type { StorageFiles } from '../../../crdt/facts/storage-files.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 export interface FileOwners {
   /** The hosts that may start the service, or null if no host has files and any may start it. */
@@ -42,10 +43,10 @@ export interface FileOwnersInput {
   /** All hosts, used to look up names. */
   readonly hosts: readonly Pick<PlanHost, 'id' | 'name'>[];
   /**
-   * Returns the hosts that may have the storage. Services wait until all live ones have reported their files. If
+   * Whether a host is alive and may have the storage. Services wait until all such hosts have reported their files. If
    * omitted, no host is waited for.
    */
-  readonly awaited?: () => readonly Pick<PlanHost, 'id' | 'name' | 'isAlive'>[];
+  readonly isAwaited?: (host: HostId) => boolean;
   /** The number of instances that use the storage. Each has its own files on its host. */
   readonly count: number;
 }
@@ -72,9 +73,9 @@ export function fileOwnersOf(input: FileOwnersInput): FileOwners {
 
 /** Returns the hosts on which a service that has never run may start. */
 function initialHostsOf(input: FileOwnersInput, reported: readonly FilesReport[]): FileOwners {
-  const { storage, awaited = () => [] } = input;
-  const hasReported = (id: HostId): boolean => reported.some(({ host }) => host === id);
-  const silent = awaited().find(({ id, isAlive }) => isAlive && !hasReported(id));
+  const { storage, hosts, isAwaited = () => false } = input;
+  const reporters = new Set(reported.map(({ host }) => host));
+  const silent = hosts.find(({ id }) => !reporters.has(id) && isAwaited(id));
   if (silent !== undefined) {
     const why = `is waiting for ${silent.name} to report its files in ${storage.path}`;
     return { hosts: new Set(), why };
@@ -128,19 +129,21 @@ export function filesOf(
   facts: Iterable<readonly [HostId, StorageFact]>,
   uses: ReadonlyMap<string, number>,
 ): readonly StorageFiles[] {
+  const reported = reportsByStorage(facts);
+  return storage
+    .map(({ id }) => ({ storage: id, use: uses.get(id) ?? 0, hosts: reported.get(id) ?? [] }))
+    .toSorted((a, b) => (a.storage < b.storage ? -1 : 1));
+}
+
+const reportsByStorage = memoized((facts: Iterable<readonly [HostId, StorageFact]>) => {
   const reported = new Map<string, FilesReport[]>();
-  for (const [host, fact] of facts)
+  for (const [host, fact] of [...facts].toSorted(([a], [b]) => (a < b ? -1 : 1)))
     for (const { id, use, hasFiles } of fact.storage) {
       // Hosts on older releases do not report whether they have files or used them. Treat them as not having reported
       // yet.
       if (use === undefined || hasFiles === undefined) continue;
-      reported.set(id, [...(reported.get(id) ?? []), { host, use, hasFiles }]);
+      if (!reported.has(id)) reported.set(id, []);
+      reported.get(id)!.push({ host, use, hasFiles });
     }
-  return storage
-    .map(({ id }) => ({
-      storage: id,
-      use: uses.get(id) ?? 0,
-      hosts: (reported.get(id) ?? []).toSorted((a, b) => (a.host < b.host ? -1 : 1)),
-    }))
-    .toSorted((a, b) => (a.storage < b.storage ? -1 : 1));
-}
+  return reported;
+});

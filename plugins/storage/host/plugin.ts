@@ -417,7 +417,8 @@ class Storage implements RunningStorage {
     { instances }: DesiredView,
     plannedFor: (storage: string) => PlannedImages,
   ): Promise<void> {
-    const snapshots = [...this.#managed].map(([storage, managed]) =>
+    const withSnapshots = [...this.#managed].filter(([, one]) => one.snapshots !== undefined);
+    const snapshots = withSnapshots.map(([storage, managed]) =>
       managed.beforeUpdate(instances, plannedFor(managed.desired.name)).catch((error: unknown) => {
         this.#context.log.warn('storage.no-snapshot-before-update', {
           storage,

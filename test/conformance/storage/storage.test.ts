@@ -60,7 +60,7 @@ describe('replicated storage', () => {
       const [files] = filesOf([{ id: storageId }], facts, new Map());
       const hosts = [a, b].map(({ id }) => ({ id, name: id, isAlive: true }));
       const storage = { id: storageId, name: 'dbdata', path: a.path };
-      return fileOwnersOf({ storage, files, hosts, awaited: () => hosts, count: 1 }).hosts;
+      return fileOwnersOf({ storage, files, hosts, isAwaited: () => true, count: 1 }).hosts;
     };
     for (const one of [a, b]) await one.desire({ epoch: null, active: a.id, activeEpoch: 0 });
     await until(() => expect(keepers()).toBeNull());

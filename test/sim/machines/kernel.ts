@@ -48,6 +48,10 @@ export class Kernel {
   isolated: ReadonlySet<Machine> = new Set();
   #nextPid = 100;
 
+  get isLarge(): boolean {
+    return this.machines.length > 10;
+  }
+
   constructor(seed: string, print: ((line: string) => void) | null) {
     this.random = new SimRandom(seed);
     this.print = print;

@@ -26,6 +26,8 @@ const partial: Readonly<Record<string, string>> = {
   'node:crypto': 'crypto.ts',
   '@libp2p/crypto/keys': 'libp2p-keys.ts',
   'bootstrap/install/bundle-source.ts': 'bundle-source.ts',
+  'crdt/codec.ts': 'codec.ts',
+  'crdt/facts/topic.ts': 'fact-topic.ts',
   'crdt/facts/tunnel-fact.ts': 'tunnel-fact.ts',
   'daemon/api/create-api.ts': 'api.ts',
   'daemon/base/crypto.ts': 'signatures.ts',

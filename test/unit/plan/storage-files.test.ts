@@ -38,7 +38,13 @@ function initialHosts(options: {
     use: remembered,
     hosts: (reported ?? []).map(([host, use, hasFiles]) => ({ host, use, hasFiles })),
   };
-  const found = fileOwnersOf({ storage, files, hosts, count, awaited: () => awaited });
+  const found = fileOwnersOf({
+    storage,
+    files,
+    hosts,
+    count,
+    isAwaited: (id) => awaited.some((host) => host.id === id && host.isAlive),
+  });
   if (found.hosts === null) return '*';
   if (found.hosts.size === 0) return found.why;
   return hosts
