@@ -12,6 +12,8 @@ import {
   mkdirSync,
   openSync,
   readFileSync,
+  lstatSync,
+  rmSync,
   writeFileSync,
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -303,6 +305,8 @@ export class LocalHost {
   writeFile(path: string, content: string | Uint8Array, mode = 0o644): void {
     const file = this.#fileInside(path);
     mkdirSync(dirname(file), { recursive: true });
+    // An absolute link would lead out of the host, to a file of the real machine.
+    if (lstatSync(file, { throwIfNoEntry: false })?.isSymbolicLink() === true) rmSync(file);
     writeFileSync(file, content);
     chmodSync(file, mode);
   }

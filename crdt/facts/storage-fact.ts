@@ -61,6 +61,11 @@ const quarantinedCopy = version.extend({
   writtenAtMs: optional(time),
 });
 
+/** Snapshots with the labels that operators gave them. */
+const snapshotList = optional(
+  listOf(z.object({ id: z.string().regex(/^[\dT.]+Z$/), label: z.string() })),
+);
+
 /** One storage on a host, with the version of that host's data. */
 const row = version.extend({
   name: textOrEmpty,
@@ -102,6 +107,8 @@ const row = version.extend({
   hasFiles: optional(z.boolean()),
   /** How this host stores and replicates the storage. Omitted for rsync and for storage that is not replicated. */
   method: optional(z.enum(['snapshots', 'rsync'])),
+  /** Set on storage that is not replicated, if it has used snapshots and would use them again. */
+  hadSnapshots: mark,
   /** Why this host does not use snapshots for this storage although the environment allows them. */
   snapshotProblem: text,
   /** Why the path is not on the data disk that the storage asks for, such as 'is on tmpfs'. */
@@ -119,9 +126,9 @@ const row = version.extend({
   /** If the disk is nearly full, the IDs of the snapshots that only an operator may delete, oldest first. */
   snapshotsFillingDisk: optional(z.string().array()),
   /** The `before-update` snapshots on this host. Omitted if there are none, and by older releases. */
-  updateSnapshots: optional(
-    listOf(z.object({ id: z.string().regex(/^[\dT.]+Z$/), label: z.string() })),
-  ),
+  updateSnapshots: snapshotList,
+  /** The snapshots that only an operator may delete. Omitted if there are none, and by older releases. */
+  permanentSnapshots: snapshotList,
 });
 
 /** Files that Trellis moved aside instead of deleting. */
@@ -148,6 +155,8 @@ const leftover = z.object({
   atMs: optional(z.int()),
   /** Set on a replica that contains no files. */
   isEmpty: mark,
+  /** The snapshots of a replica that only an operator may delete, until they are quarantined. */
+  permanentSnapshots: snapshotList,
 });
 
 export const storageTopic = defineFact(

@@ -101,7 +101,8 @@ export function mayRunStorage(node: NodeApi, storage: Storage, host: HostView): 
 /** Returns the replication method in use, or null if the storage has never been active. */
 export function methodIn(reports: readonly HostReport[]): ReplicationMethod | null {
   const newest = newestReport(reports);
-  return newest === undefined ? null : (newest.row?.method ?? 'rsync');
+  if (newest?.row === undefined) return null;
+  return newest.row.method ?? (newest.row.hadSnapshots ? 'snapshots' : 'rsync');
 }
 
 /** Returns one 'HOSTS: problem' line for each problem that keeps hosts from using snapshots. */

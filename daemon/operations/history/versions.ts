@@ -157,7 +157,8 @@ function keptWarnings(state: ProjectState, version: ProjectState): readonly stri
     if (!version.has(title)) return `${title} was added after that version, and is kept`;
     if (!state.has(title)) return `${title} has been removed, and is not restored`;
     const what = state.get(title)?.kind === 'secret' ? 'value' : 'settings';
-    return `${title} is not rolled back, and keeps its current ${what}`;
+    const how = what === 'settings' ? '; to change them, edit the file and apply it' : '';
+    return `${title} is not rolled back, and keeps its current ${what}${how}`;
   });
 }
 

@@ -72,11 +72,15 @@ export function proposePresent(
 export function proposeAfter(
   node: NodeApi,
   puts: readonly LeafPut[],
-  { without, atOnce = [], moves, keepsConfiguration }: ProposalOptions = {},
+  { without, drain, atOnce = [], moves, keepsConfiguration }: ProposalOptions = {},
 ): Proposal {
   const inputs = inputsAfter(node, puts, without, keepsConfiguration);
   refuseUnmetRoles(inputs, node.committedPlan()?.inputs);
-  const whatIf = { view: viewAfter(node, puts), asked: moves?.reason };
+  const whatIf = {
+    view: viewAfter(node, puts),
+    asked: moves?.reason,
+    ...(drain === true && without && { lost: without }),
+  };
   return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), whatIf);
 }
 
@@ -113,6 +117,8 @@ export interface EditOptions {
    * gone.
    */
   readonly without?: HostId | undefined;
+  /** Set if that host is drained first, which stops its instances. */
+  readonly drain?: boolean;
   /** Services whose instances are replaced on all hosts at once instead of in a rolling update. */
   readonly atOnce?: readonly string[] | undefined;
   readonly moves?: RequestedMoves | undefined;
@@ -120,7 +126,7 @@ export interface EditOptions {
   readonly changesPlan?: boolean;
 }
 
-interface ProposalOptions extends Pick<EditOptions, 'without' | 'atOnce' | 'moves'> {
+interface ProposalOptions extends Pick<EditOptions, 'without' | 'drain' | 'atOnce' | 'moves'> {
   readonly keepsConfiguration?: boolean;
 }
 

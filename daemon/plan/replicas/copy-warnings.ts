@@ -42,13 +42,16 @@ function replacedCopies(after: PlanInputs, before: PlanInputs): readonly string[
   const serves = (host: PlanHost | undefined, role: string): boolean =>
     host?.isDrained === false && host.roles.includes(role);
   const names = new Map<string, string[]>();
-  for (const { id, name, role } of after.storage ?? []) {
+  for (const storage of after.storage ?? []) {
+    const { id, name, role } = storage;
     const [was, is] = [before, after].map((inputs) => inputs.replicaHosts?.[id]);
     if (was?.hosts === undefined || is === undefined) continue;
     const hasSpare = after.hosts.some(
       (host) => serves(host, role) && !was.hosts!.includes(host.id),
     );
-    for (const host of hasSpare ? before.hosts : [])
+    const staying = was.hosts.filter((host) => serves(now.get(host), role)).length;
+    const isReplaced = hasSpare && staying <= wantedStandbys(storage, after);
+    for (const host of isReplaced ? before.hosts : [])
       if (was.hosts.includes(host.id) && serves(host, role) && !serves(now.get(host.id), role))
         names.set(host.name, [...(names.get(host.name) ?? []), name]);
   }
@@ -72,7 +75,7 @@ function fewerCopies(after: PlanInputs, before: PlanInputs): readonly string[] {
     if (wanted >= standbys) return [];
     const effect =
       wanted === 0
-        ? 'it can no longer fail over, and they quarantine their replicas until you run `trellis storage discard`'
+        ? 'it can no longer fail over or use snapshots, and they quarantine their replicas until you run `trellis storage discard`'
         : 'the others delete their replicas and automatic snapshots after ten minutes, unless you raise the number again';
     return `${now.name} keeps ${wanted === 0 ? 'none' : wanted} of its ${count(standbys, 'standby')}: ${effect}`;
   });

@@ -44,7 +44,7 @@ export function updatingHost(node: NodeOfSites): {
   const hindered = reports.find(({ obstacle }) => obstacle !== '');
   const obstacle =
     hindered === undefined
-      ? 'no load balancer holds the lease for DNS records yet, which takes up to a minute and a quorum'
+      ? 'no load balancer holds the lease for DNS records, which takes one that is online, a quorum and up to a minute'
       : `${hindered.host.name}: ${hindered.obstacle}`;
   return { host: null, names: [], obstacle };
 }

@@ -20,7 +20,7 @@ export function storageTable(rows: readonly StorageRow[], { style, params }: Vie
   const lines = rows.flatMap((row) =>
     row.hosts
       .flatMap((copy) => [
-        ...(row.id === '' ? [] : [replicaRow(row, copy, style)]),
+        ...(row.id === '' || hasOnlyQuarantine(copy) ? [] : [replicaRow(row, copy, style)]),
         ...(copy.isLeft === true
           ? [[copy.host, style.warn('unused'), '', '', '', 'the data is kept but no longer used']]
           : []),
@@ -124,6 +124,10 @@ export function copySummary({ name, host, from, to, kept }: StorageCopyAnswer): 
   if (kept === undefined) return done;
   const undo = `trellis storage copy ${[name, kept, to].map(shellQuote).join(' ')}`;
   return `${done}\nthe previous ${to} is kept in the storage as ${kept}; to bring it back, run \`${undo}\``;
+}
+
+function hasOnlyQuarantine({ state, hasFiles, asides = [] }: StorageCopyRow): boolean {
+  return state === 'absent' && hasFiles === null && asides.length > 0;
 }
 
 function replicaRow(row: StorageRow, copy: StorageCopyRow, style: Style): string[] {

@@ -75,6 +75,7 @@ export class ManagedStorage {
   /** Set while a backup reads the storage. */
   #viewing: AbortController | null = null;
   #isReplacing = false;
+  #hadSnapshots = false;
   /** True until it has been checked whether an old replica from before a change of replication method can be deleted. */
   #mayHaveConverted = true;
   /** True if the primary's last response said that its directory is missing. */
@@ -107,7 +108,9 @@ export class ManagedStorage {
     const received = options.former?.newest ?? { epoch: 0, version: 0 };
     const managed = new ManagedStorage(options, layout, withKnownVersion(state, received));
     if (state.role === 'copy') managed.#status.receivedAtMs = await layout.savedAtMs();
-    if (driver === 'sync') await managed.#methods.use(await Subvolumes.find(path));
+    const subvolumes = await Subvolumes.find(path);
+    if (driver === 'sync') await managed.#methods.use(subvolumes);
+    else managed.#hadSnapshots = subvolumes !== null;
     return managed;
   }
 
@@ -256,7 +259,8 @@ export class ManagedStorage {
   row(): StorageFactRow {
     this.#learn();
     const row = this.#status.row(this.#nowMs());
-    if (this.desired.driver === 'local') return row;
+    if (this.desired.driver === 'local')
+      return { ...row, ...(this.#hadSnapshots && { hadSnapshots: true }) };
     const disk = this.#disk.isFull && row.state !== 'active' && { fullDisk: this.#layout.path };
     return { ...row, ...disk, ...this.#methods.row(), verification: this.verifier.row() };
   }

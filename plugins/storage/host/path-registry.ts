@@ -18,6 +18,9 @@ import { primaryIncludes } from '../includes-version.ts';
 import { hasEntries } from './files.ts';
 import { versionOf } from './state.ts';
 import type { StoragePorts } from './ports.ts';
+import { permanentSnapshotsIn } from './btrfs/snapshots.ts';
+import { Subvolumes } from './btrfs/subvolumes.ts';
+import { orNull } from '../../../daemon/base/system-calls.ts';
 
 interface Owned {
   /** The path, with symbolic links resolved. */
@@ -209,8 +212,14 @@ export async function findLeftovers(places: PathRegistry['former']): Promise<Lef
       left.push(state?.role === 'active' ? versioned : found);
     else await layout.releaseIfEmptied(state);
     const isEmpty = state?.role === 'copy' && (await layout.isSavedVersionEmpty(state));
-    if (isUnknown || state?.role === 'copy' || state?.role === 'adopting')
-      replicas.push({ ...versioned, ...(isEmpty && { isEmpty }) });
+    if (!isUnknown && state?.role !== 'copy' && state?.role !== 'adopting') continue;
+    const subvolumes = await Subvolumes.find(path);
+    const snapshots = (subvolumes && (await orNull(subvolumes.list()))) ?? [];
+    replicas.push({
+      ...versioned,
+      ...(isEmpty && { isEmpty }),
+      ...permanentSnapshotsIn(snapshots),
+    });
   }
   return { ...(left.length > 0 && { left }), ...(replicas.length > 0 && { replicas }) };
 }

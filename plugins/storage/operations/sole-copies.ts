@@ -22,7 +22,8 @@ import { withCopySets } from '../../../daemon/exclusive/copy-sets.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
 import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
 import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
-import { mayHaveFiles } from '../../../crdt/replica-hosts.ts';
+import { mayHaveFiles, replicaHostsLevel } from '../../../crdt/replica-hosts.ts';
+import { firstLevel } from '../../../crdt/levels.ts';
 
 interface Evidence {
   readonly survey: CopySurvey;
@@ -75,6 +76,7 @@ export async function soleStorageCopies(
         : { ...copy, services: servicesOn(survey.node, one) };
     }),
     ...leftoverCopies(evidence),
+    ...soleSnapshots(evidence),
     ...quarantinedCopies(evidence),
   ];
   if (ageMs === null && value === null && copies.length === 0) return unreportedCopies(evidence);
@@ -266,6 +268,33 @@ function leftoverCopies({ survey, host, own, ageMs, others }: Evidence): readonl
       todo: ageMs === null ? save : `bring ${host.name} back online`,
     };
   });
+}
+
+/** A new standby does not receive earlier snapshots, so those stay behind when the copies of a storage move. */
+function soleSnapshots({ survey, host, own, ageMs, others }: Evidence): readonly SoleCopy[] {
+  const snapshotsIn = ({ storage, replicas = [] }: StorageFact) =>
+    [...storage.map((row) => ({ ...row, storage: row.id, path: null })), ...replicas].flatMap(
+      (one) => (one.permanentSnapshots ?? []).map((snapshot) => ({ ...one, ...snapshot })),
+    );
+  // A release before level 9 does not list its snapshots.
+  if ((survey.node.envView().needs ?? firstLevel) < replicaHostsLevel) return [];
+  const elsewhere = others.flatMap(({ fact }) => snapshotsIn(fact));
+  return snapshotsIn(own)
+    .filter(({ storage, id }) => !elsewhere.some((one) => one.storage === storage && one.id === id))
+    .map(({ storage, path, id, label }) => {
+      const name = String(
+        survey.node.reader(envDoc(survey.node)).leaf(storage as Storage['id'], '/name'),
+      );
+      const save =
+        path === null
+          ? `delete it with \`trellis storage snapshot ${name} --rm ${id}\`, or drain ${host.name} and export it once it is quarantined`
+          : 'wait ten minutes until `trellis storage quarantined` lists it, and then export or discard it';
+      return {
+        what: `the snapshot ${label || id} of storage ${name}`,
+        details: 'no other online host has it',
+        todo: ageMs === null ? save : `bring ${host.name} back online`,
+      };
+    });
 }
 
 function quarantinedCopies({ survey, host, own, ageMs }: Evidence): readonly SoleCopy[] {

@@ -15,7 +15,13 @@ import { promoted, type StorageState } from '../state.ts';
 import { deleteSubvolumes } from './commands.ts';
 import { History } from './history.ts';
 import { SnapshotPrimary } from './primary.ts';
-import { permanentSnapshotsMax, snapshotId, type KeepReason, type Snapshot } from './snapshots.ts';
+import {
+  permanentSnapshotsMax,
+  snapshotId,
+  permanentSnapshotsIn,
+  type KeepReason,
+  type Snapshot,
+} from './snapshots.ts';
 import { SnapshotStandby } from './standby.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { copyVerified, prepareImport } from './import.ts';
@@ -205,12 +211,13 @@ export class SnapshotReplicator implements Replicator {
   }
 
   /** Returns the fields of the published status that describe snapshots. */
-  row(): Pick<StorageFactRow, 'snapshotsFillingDisk' | 'updateSnapshots'> {
+  row(): Pick<StorageFactRow, 'snapshotsFillingDisk' | 'updateSnapshots' | 'permanentSnapshots'> {
     const filling = this.#history.fillingDisk.map(snapshotId);
     const updates = this.beforeUpdates.map((one) => ({ id: snapshotId(one), label: one.label }));
     return {
       ...(filling.length > 0 && { snapshotsFillingDisk: filling }),
       ...(updates.length > 0 && { updateSnapshots: updates }),
+      ...permanentSnapshotsIn(this.#history.all),
     };
   }
 

@@ -1,5 +1,5 @@
 /** Defines snapshot names and decides which snapshots a host keeps. A snapshot has the same name on every host. */
-import type { StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
+import type { StorageVersion, StorageFactRow } from '../../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../../api.ts';
 
 /** `auto` snapshots are taken for replication; some of them are kept as hourly and daily ones. */
@@ -122,4 +122,12 @@ export function retain(
 function lastOfEach(all: readonly Snapshot[], periodMs: number): Snapshot[] {
   const period = (one: Snapshot): number => Math.floor(one.atMs / periodMs);
   return all.filter((one, index) => period(all[index + 1] ?? one) > period(one));
+}
+
+/** Returns the field of a host's status that lists those of the snapshots which only an operator may delete. */
+export function permanentSnapshotsIn(
+  all: readonly Snapshot[],
+): Pick<StorageFactRow, 'permanentSnapshots'> {
+  const listed = all.filter(isPermanent).map((one) => ({ id: snapshotId(one), label: one.label }));
+  return listed.length === 0 ? {} : { permanentSnapshots: listed };
 }
