@@ -49,6 +49,7 @@ import { storageThroughputFamily } from './storage-throughput.ts';
 import { gitHistory } from './git-history.ts';
 import { gitBenches } from './git.ts';
 import { adoptBenches } from './adopt.ts';
+import { manyProjectsBenches } from './many-projects.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -68,6 +69,7 @@ const families: readonly BenchGroup[] = [
   storageDatabaseFamily,
   storageThroughputFamily,
   storageReleasesFamily,
+  manyProjectsBenches,
   storageLargeFamily,
   logBenches,
   backupBenches,

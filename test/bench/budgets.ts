@@ -395,6 +395,42 @@ export const budgets: readonly Budget[] = [
     budget: "nothing lost; the database's own stop and start plus 1.5 s",
   },
   {
+    id: 'projects-own-cpu',
+    what: '30 projects on three hosts: CPU of the daemon and the guard',
+    unit: '% of a core',
+    budget: '8%',
+  },
+  {
+    id: 'projects-all-cpu',
+    what: '30 projects on three hosts: all CPU of a host',
+    unit: '% of a core',
+    budget: '20%',
+  },
+  {
+    id: 'projects-written',
+    what: "30 projects on three hosts: writes to a host's pool",
+    unit: 'GB/day',
+    budget: '60 GB',
+  },
+  {
+    id: 'projects-idle-cpu',
+    what: '30 projects on three hosts: all CPU of a host while nothing is written',
+    unit: '% of a core',
+    budget: '5%',
+  },
+  {
+    id: 'projects-memory',
+    what: '30 projects on three hosts: anonymous memory of the daemon and the guard',
+    unit: 'MB',
+    budget: '140 MB',
+  },
+  {
+    id: 'projects-deployment',
+    what: '30 projects on three hosts: the last deployments against the first',
+    unit: 'times',
+    budget: '1.2 times',
+  },
+  {
     id: 'site-failover',
     what: 'from cutting off the site of a database until its domain answers again',
     unit: 's',

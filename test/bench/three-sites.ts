@@ -7,7 +7,8 @@ import type { BenchContext, BenchGroup } from './context.ts';
 import { cpuSecondsOf } from './cpu-time.ts';
 import { figureOf, formatRange, isWithin } from './row.ts';
 
-const [roundMs, settleMs] = [12_000, 3_000];
+/** A round is as long as the period of the daemon's regular tasks. */
+const [roundMs, settleMs] = [30_000, 3_000];
 const ttlSeconds = 30;
 
 export const threeSitesBenches: BenchGroup = {
@@ -31,16 +32,16 @@ async function measure(
   await shop.server.manageRecords();
   await cluster.json(0, apply, 300_000);
   await shop.startClient();
-  const cpuPerWrite = async (copies: number): Promise<number[]> => {
+  const cpuPerWrite = async (copies: number, rounds = context.pick(5, 3)): Promise<number[]> => {
     await eventually(async () => (await shop.copies()).length === copies, {
       withinMs: 240_000,
       everyMs: 2_000,
     });
     const samples: number[] = [];
-    // The first round is discarded, because the hosts still prepare their containers.
-    for (let round = 0; round <= context.pick(5, 3); round++)
-      samples.push(await cpuMsPerWrite(shop));
-    return samples.slice(1);
+    // The hosts still prepare their containers.
+    await setTimeout(roundMs);
+    while (samples.length < rounds) samples.push(await cpuMsPerWrite(shop));
+    return samples;
   };
   const onThree = figureOf(await cpuPerWrite(3));
   for (const index of [...sites.east, ...sites.west]) await cluster.admit(index, ['main']);
@@ -56,7 +57,10 @@ async function measure(
   await cluster.json(0, [...apply, '-f', '/root/shop/all.yaml'], 300_000);
   context.report('growth-cpu', {
     ours: onSix,
-    peers: { 'three hosts': onThree, 'six copies': figureOf(await cpuPerWrite(6)) },
+    peers: {
+      'three hosts': onThree,
+      'six copies': figureOf(await cpuPerWrite(6, context.pick(3, 1))),
+    },
     ok: onSix.min !== 0 && isWithin(onSix, 1.1 * (onThree.median ?? 0)),
   });
 }

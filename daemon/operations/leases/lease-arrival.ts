@@ -16,6 +16,8 @@ import {
   type LeaseSubject,
   type LeaseWorld,
 } from '../../health/state/lease-view.ts';
+import { leaseSubjects } from '../../plan/leases/leases.ts';
+import { mayStay } from '../../plan/leases/candidates.ts';
 
 /**
  * How long the services must stay ready, or keep failing. A process may exit right after its start, and the host's
@@ -87,9 +89,11 @@ function failedJobs(world: LeaseWorld): readonly string[] {
 async function waitForArrival(
   context: OperationContext,
   subject: LeaseSubject,
-  arrival: Arrival,
+  first: Arrival,
 ): Promise<number> {
-  const { host, timeoutMs } = arrival;
+  let arrival = first;
+  let { host } = first;
+  const { timeoutMs } = first;
   const { clock } = context;
   let pending: readonly ServiceStatus[] = [];
   let last = { outcome: '', sinceMs: 0 };
@@ -98,6 +102,14 @@ async function waitForArrival(
     const own = serviceStates(world).filter(
       ({ row }) => row.enabled && subject.services.includes(row.name),
     );
+    const next = plannedSuccessor(world, subject, arrival);
+    if (next !== null) {
+      reportStep(
+        context,
+        `${subject.title} has moved on to ${next.host}, because ${host} may not keep it`,
+      );
+      [arrival, host] = [next, next.host];
+    }
     assertStillHeld(world, subject, arrival, pending);
     if (own.length === 0) return clock.monotonicMs();
     pending = own.filter((status) => !isReadyOn(host, status));
@@ -121,6 +133,23 @@ async function waitForArrival(
 }
 
 const unconfirmed = { reason: 'its services have only just started', todo: 'run `trellis status`' };
+
+/** A lease that was forced onto a host which the plan rules out moves on as soon as another host has its data. */
+function plannedSuccessor(
+  world: LeaseWorld,
+  { name }: LeaseSubject,
+  { host, epoch }: Arrival,
+): Arrival | null {
+  const [holder, inputs] = [holderOf(world, name), world.node.leaseInputs()];
+  if (holder === null || holder.epoch <= epoch || inputs === null) return null;
+  const [subject, target] = [
+    leaseSubjects(inputs).get(name),
+    inputs.hosts.find((one) => one.name === host),
+  ];
+  if (subject === undefined || target === undefined || mayStay(subject, inputs, target.id))
+    return null;
+  return { host: hostName(world, holder.host), epoch: holder.epoch };
+}
 
 function assertStillHeld(
   world: LeaseWorld,

@@ -9,6 +9,8 @@ import type { DamageJob, Job, Script } from './thread.ts';
 // Most of the product's code runs too rarely to be optimized, so keep it compiled.
 setFlagsFromString('--always-sparkplug');
 setFlagsFromString('--no-flush-bytecode');
+// Otherwise, every 64 MB of messages would start a collection of all machines' memory.
+setFlagsFromString('--external-memory-accounted-in-global-limit');
 enableCompileCache();
 replaceModules();
 replaceGlobals();
