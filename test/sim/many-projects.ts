@@ -23,11 +23,13 @@ export interface Spread {
 const range = (length: number): readonly number[] => Array.from({ length }, (_, index) => index);
 const siteOf = (host: string): number => Number(host.slice(1)) % 3;
 
-function desiredState(projects: number): string {
+/** A larger file would be parsed in a worker thread, which is not simulated. */
+const batchSize = 250;
+const pathOf = (batch: number): string => `/root/batch${batch}.yaml`;
+
+function desiredState(projects: readonly number[]): string {
   const section = (fields: (name: string) => string): string =>
-    range(projects)
-      .map((index) => `  p${index}: { role: main, ${fields(`p${index}`)} }`)
-      .join('\n');
+    projects.map((index) => `  p${index}: { role: main, ${fields(`p${index}`)} }`).join('\n');
   return `apiVersion: trellis/v1
 storage:
 ${section((name) => `path: /srv/${name}, driver: sync, exclusive: true, standbys: 2`)}
@@ -49,6 +51,7 @@ function copiesIn(text: string): ReadonlySet<string> {
 
 export async function runManyProjects(hostCount: number, projects: number): Promise<Spread> {
   const hosts = range(hostCount).map((index) => `h${index + 1}`);
+  const batches = [...Map.groupBy(range(projects), (index) => Math.floor(index / batchSize))];
   const list = 'h1: storage ls --json';
   const steps = [
     `h1: init --name acme --role main --meta dc=s${siteOf('h1')} --passphrase-file /root/pass`,
@@ -59,8 +62,8 @@ export async function runManyProjects(hostCount: number, projects: number): Prom
         `${host}: join`,
       ]),
     'h1: env set standby-timeout 10s',
-    'wait: 20s',
-    'h1: apply -f /root/all.yaml --no-push --yes',
+    'wait: 15s',
+    ...batches.map(([batch]) => `h1: apply -f ${pathOf(batch)} --no-push --yes`),
     'wait: 40s',
     list,
     `${hosts.at(-1)}: power off`,
@@ -69,7 +72,7 @@ export async function runManyProjects(hostCount: number, projects: number): Prom
   ];
   const files = {
     '/root/pass': 'vk7qa-m2xdw-9hrtz-c4bne',
-    '/root/all.yaml': desiredState(projects),
+    ...Object.fromEntries(batches.map(([batch, own]) => [pathOf(batch), desiredState(own)])),
   };
   await using thread = new SimulatorThread();
   const outputs = await thread.runScript({ hosts, files, steps });
