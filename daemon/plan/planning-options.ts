@@ -15,7 +15,7 @@ import type { WallTime } from './schedule/windows.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { PluginCalls } from '../base/plugin-calls.ts';
 import type { ReplicaReports } from './replicas/replica-reports.ts';
-import type { DeadHosts } from './replicas/replica-upkeep.ts';
+import type { CopyTimers } from './replicas/replica-upkeep.ts';
 
 export interface PlanningOptions {
   readonly clusterId: ClusterId;
@@ -42,7 +42,7 @@ export interface PlanningOptions {
   /** Reads what the hosts report about their copies of storage. If omitted, every host of a role keeps a copy. */
   replicaReports?(members: readonly HostView[]): ReplicaReports;
   /** The daemon's real tracker, when planning a hypothetical state. */
-  readonly deadHosts?: DeadHosts;
+  readonly copyTimers?: CopyTimers;
   /** The file that records which hosts have volume data for which instances, if there is one. */
   readonly dataFile?: DataFile;
   /**

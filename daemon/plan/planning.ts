@@ -39,7 +39,7 @@ import { desiredTunnel, hostPaths } from './host-paths.ts';
 import { withHostAddresses } from './files/member-lists.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import { planReplicaHosts } from './replicas/replica-planning.ts';
-import { DeadHosts } from './replicas/replica-upkeep.ts';
+import { CopyTimers } from './replicas/replica-upkeep.ts';
 import { replicaHostsLevel } from '../../crdt/replica-hosts.ts';
 
 const hasWindows = memoized((services: PlanInputs['services']) =>
@@ -63,7 +63,7 @@ export class Planning {
    */
   #evaluatedPlaces: readonly Placement[] | null = null;
   #failoverDueMs = Number.POSITIVE_INFINITY;
-  readonly #deadHosts: DeadHosts;
+  readonly #copyTimers: CopyTimers;
   readonly #departures = new Departures();
   #wasTimeDependent = true;
   /** How often each pass has run, for metrics and tests. */
@@ -81,7 +81,7 @@ export class Planning {
     this.#rolling = new Rollouts(options, this.hosts);
     this.#watcher = watcher ?? this.#rolling;
     this.#automatic = new AutomaticPlanning(options, this);
-    this.#deadHosts = options.deadHosts ?? new DeadHosts();
+    this.#copyTimers = options.copyTimers ?? new CopyTimers();
     this.kept = options.kept ?? new VolumeData(options.dataFile);
   }
 
@@ -124,7 +124,7 @@ export class Planning {
     if (this.#options.isOut()) return this.#stopAll();
     const committed = this.#options.committed();
     this.kept.look(this.hosts.members(), this.#options.facts());
-    this.#deadHosts.note(this.hosts.members(), nowMs);
+    this.#copyTimers.note(this.hosts.members(), nowMs);
     this.#automatic.evaluate(committed, nowMs);
     if (committed === null) return false;
     this.#evaluatedPlaces = this.#placesOf(committed);
@@ -265,7 +265,8 @@ export class Planning {
       inputs,
       committed: this.#options.committed()?.inputs,
       reports,
-      isLost: (host) => this.#deadHosts.isLost(host, this.#options.envView().standbyTimeoutMs),
+      isLost: (host) => this.#copyTimers.isLost(host, this.#options.envView().standbyTimeoutMs),
+      isMoveAbandoned: (...move) => this.#copyTimers.isMoveAbandoned(...move),
       compute: (some) => this.compute(some),
     });
     return Object.keys(replicaHosts).length === 0 ? inputs : { ...inputs, replicaHosts };
@@ -280,7 +281,7 @@ export class Planning {
       envView: () => view,
       hosts: () => members,
       kept,
-      deadHosts: this.#deadHosts,
+      copyTimers: this.#copyTimers,
     };
     return new Planning({ ...this.#options, ...supposed }, this.#rolling).inputs(decided);
   }

@@ -27,7 +27,7 @@ export async function untilCopiesAreSpread(
   for (;;) {
     const problem = await problemOf(run, client, hosts);
     if (problem === null || run.cluster.nowMs() >= untilMs) return problem;
-    await run.wait(1_000);
+    await run.wait(250);
   }
 }
 

@@ -17,6 +17,8 @@ export interface ReplicaPlanningInput {
   readonly committed: PlanInputs | undefined;
   readonly reports: ReplicaReports;
   isLost(this: void, host: HostId): boolean;
+  /** See `CopyTimers`. */
+  isMoveAbandoned?(this: void, storage: string, isWaiting: boolean): boolean;
   compute(this: void, inputs: PlanInputs): Plan;
 }
 
@@ -36,8 +38,11 @@ export function planReplicaHosts(
     const firstHost = (): HostId | undefined =>
       planOf(inputs).placements.find(({ service }) => service === subject.services[0]?.id)?.host ??
       candidatesFor(subject, inputs, emptyDynamics).hosts[0];
-    const before = entryBefore(subject, committed);
     const report = reports.of(storage);
+    const { requested, ...rest } = entryBefore(subject, committed);
+    const isWaiting = requested !== undefined && report.copies.get(requested)?.isReady === true;
+    const isAbandoned = given.isMoveAbandoned?.(storage.id, isWaiting) === true;
+    const before = requested === undefined || isAbandoned ? rest : { ...rest, requested };
     limited.push([
       storage.id,
       new StorageCopies({ subject, storage, inputs, count, report, before, isLost, firstHost }),

@@ -13,9 +13,16 @@ import {
 const busyIntervalMs = 2_000;
 const idleIntervalMs = 15_000;
 
-/** Tracks how long hosts have been dead. Every host does, because any may plan. A restart begins the count again. */
-export class DeadHosts {
+/** The copy for a move is given up if the move has not happened this long after the copy was ready. */
+const unusedCopyMsMax = 60_000;
+
+/**
+ * Tracks how long hosts have been dead, and how long the copies for moves have been ready. Every host does, because any may
+ * plan. A restart begins the count again.
+ */
+export class CopyTimers {
   readonly #sinceMs = new Map<HostId, number>();
+  readonly #readyMs = new Map<string, number>();
   #nowMs = 0;
 
   note(members: readonly HostView[], nowMs: number): void {
@@ -23,6 +30,13 @@ export class DeadHosts {
     for (const id of this.#sinceMs.keys()) if (!dead.has(id)) this.#sinceMs.delete(id);
     for (const id of dead) if (!this.#sinceMs.has(id)) this.#sinceMs.set(id, nowMs);
     this.#nowMs = nowMs;
+  }
+
+  /** Must be called for each plan, with whether the storage has a copy that is ready and waits for a move. */
+  isMoveAbandoned(storage: string, isWaiting: boolean): boolean {
+    if (!isWaiting) this.#readyMs.delete(storage);
+    else if (!this.#readyMs.has(storage)) this.#readyMs.set(storage, this.#nowMs);
+    return this.#nowMs - (this.#readyMs.get(storage) ?? Infinity) >= unusedCopyMsMax;
   }
 
   isLost(host: HostId, timeoutMs = standbyTimeoutMsDefault): boolean {
