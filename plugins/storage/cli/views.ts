@@ -126,7 +126,7 @@ export function copySummary({ name, host, from, to, kept }: StorageCopyAnswer): 
   return `${done}\nthe previous ${to} is kept in the storage as ${kept}; to bring it back, run \`${undo}\``;
 }
 
-function hasOnlyQuarantine({ state, hasFiles, asides = [] }: StorageCopyRow): boolean {
+function hasOnlyQuarantine({ state, hasFiles, asides }: StorageCopyRow): boolean {
   return state === 'absent' && hasFiles === null && asides.length > 0;
 }
 
