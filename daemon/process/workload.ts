@@ -95,7 +95,7 @@ export class Workload {
   #batched: { readonly plan?: string | undefined; readonly view: DesiredView | null } = {
     view: null,
   };
-  /** The desired states that plugins have received during the current batch. A later change may have undone them. */
+  /** The desired states that plugins have received since the last batch. A later change may have undone them. */
   readonly #interimViews = new Set<DesiredView>();
   /**
    * The IDs that this host had in earlier cluster memberships, for which the leftover resources have already been
@@ -288,7 +288,8 @@ export class Workload {
   #view(): DesiredView | null {
     const { member } = this.#options;
     const wanted = member.node.desiredView(member.ownFact.advertise());
-    if (wanted !== null && this.#changeTimer !== null) this.#interimViews.add(wanted);
+    // A change can be undone before it is announced, as when a lease is frozen for a moment.
+    if (wanted !== null && wanted !== this.#batched.view) this.#interimViews.add(wanted);
     const view = wanted === null ? null : applyStorageReadiness(wanted, this.#storage);
     return view === null || this.#initialSync.isOver() ? view : { ...view, isEarly: true };
   }
