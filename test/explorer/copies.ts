@@ -38,8 +38,9 @@ async function problemOf(
 ): Promise<string | null> {
   const { name } = client.project;
   const rows = await run.operator.query<StorageRow[]>(hosts[0]!, 'storage ls');
-  const listed = (rows?.find((row) => row.name === name)?.hosts ?? []).flatMap(({ host, state }) =>
-    state === 'unknown' || state === 'absent' ? [] : host,
+  const listed = (rows?.find((row) => row.name === name)?.hosts ?? []).flatMap(
+    ({ host, state, hasFiles }) =>
+      state === 'unknown' || (state === 'absent' && hasFiles === null) ? [] : host,
   );
   const complete = await hostsWithAllWrites(run, client, listed);
   if (listed.length !== copiesPerProject || complete.length !== copiesPerProject)
