@@ -1,6 +1,5 @@
 /** Measures what a write costs the primary as a cluster grows from three hosts to six, and the outage when a site is cut off. */
-import { setTimeout } from 'node:timers/promises';
-import { eventually } from '../await.ts';
+import { eventually, measureFor } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { siteNames, sites, ThreeSites, type SiteCut } from '../testbed/three-sites.ts';
 import type { BenchContext, BenchGroup } from './context.ts';
@@ -38,8 +37,8 @@ async function measure(
       everyMs: 2_000,
     });
     const samples: number[] = [];
-    // The hosts still prepare their containers.
-    await setTimeout(roundMs);
+    // The first round is not measured, because the hosts still prepare their containers.
+    await measureFor(roundMs);
     while (samples.length < rounds) samples.push(await cpuMsPerWrite(shop));
     return samples;
   };
@@ -70,10 +69,10 @@ async function cpuMsPerWrite(shop: ThreeSites): Promise<number> {
   const primary = (await shop.copies()).slice(0, 1);
   const cpuMs = async (): Promise<number> => {
     const { own } = cpuSecondsOf(primary);
-    await setTimeout(roundMs);
+    await measureFor(roundMs);
     return 1_000 * (cpuSecondsOf(primary).own - own);
   };
-  const idleMs = await shop.withoutWrites(() => setTimeout(settleMs).then(cpuMs));
+  const idleMs = await shop.withoutWrites(() => measureFor(settleMs).then(cpuMs));
   const writes = shop.acknowledged().length;
   return ((await cpuMs()) - idleMs) / (shop.acknowledged().length - writes);
 }
