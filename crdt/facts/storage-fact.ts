@@ -2,10 +2,20 @@
 import { z } from 'zod';
 import type { HostId, ObjectId } from '../ids.ts';
 import { storageMax } from '../kinds/storage.ts';
-import { listOf, optional, orNull, recordOf, textAs, type Parsed } from '../shapes.ts';
+import {
+  listOf,
+  optional,
+  orNull,
+  recordOf,
+  textAs,
+  parseAs,
+  parsedBy,
+  type Parsed,
+} from '../shapes.ts';
 import { flagOrFalse, numberOrNull, numberOrZero, textOrEmpty, textOrNull } from '../shapes.ts';
 import { defineFact, type FactOf } from './topic.ts';
 import { memoized } from '../memoized.ts';
+import { isSameValue } from '../same-value.ts';
 
 /** The maximum number of earlier versions kept in a storage's history. */
 export const storagePastMax = 16;
@@ -159,12 +169,30 @@ const leftover = z.object({
   permanentSnapshots: snapshotList,
 });
 
+/** The rows that were read last, by storage ID. A status is sent whole, although a write changes only one of its rows. */
+const readLast = new Map<unknown, readonly (readonly [unknown, StorageFactRow])[]>();
+const readPerStorage = 4;
+
+function readRows(list: unknown): StorageFactRow[] {
+  if (readLast.size > 2 * storageMax) readLast.clear();
+  return (list as unknown[]).flatMap((value) => {
+    const id = isObject(value) ? value['id'] : null;
+    const known = readLast.get(id) ?? [];
+    const same = known.find(([one]) => isSameValue(one, value));
+    const parsed = same?.[1] ?? parseAs(row, value);
+    if (parsed === null) return [];
+    if (same === undefined)
+      readLast.set(id, [[value, parsed], ...known.slice(0, readPerStorage - 1)]);
+    return parsed;
+  });
+}
+
 export const storageTopic = defineFact(
   'storage',
   z.object({
     v: z.literal(1),
     /** A host without this list has not reported, which is different from having no storage. */
-    storage: z.custom<unknown>(Array.isArray).pipe(listOf(row)),
+    storage: z.custom<unknown>(Array.isArray).pipe(parsedBy(readRows)),
     /** Why this host cannot use snapshots for any storage. Omitted if it can, or if its release has no snapshots. */
     snapshotProblem: text,
     /** Quarantined data, newest first, including that of storage which this host no longer has. */
@@ -194,23 +222,38 @@ const rowsById = memoized(
  * Those do not decide which hosts may run a storage.
  */
 export function isOnlyProgress(before: unknown, after: unknown): boolean {
-  const [was, is] = [before, after].map((body) => (isObject(body) ? withoutProgress(body) : null));
-  return was !== null && was === is;
+  if (!isObject(before) || !isObject(after) || !isSameExcept(before, after, listField))
+    return false;
+  const [was, is] = [before['storage'], after['storage']];
+  if (!Array.isArray(was) || !Array.isArray(is) || was.length !== is.length) return false;
+  return was.every((one, index) => isRowProgress(one, is[index]));
 }
 
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null;
+type Fields = Readonly<Record<string, unknown>>;
 
-const withoutProgress = memoized(({ storage, ...others }: Record<string, unknown>): string => {
-  const rows = (Array.isArray(storage) ? storage : []).filter(isObject).map((one) => {
-    const { version: own, bytes: _bytes, lagMs, newest, ...rest } = one;
-    const newestEpoch = isObject(newest) ? newest['epoch'] : one['epoch'];
-    return [rest, own === 0, lagMs === null, newestEpoch];
-  });
-  return JSON.stringify([Array.isArray(storage), rows, others], (_key, value: unknown) =>
-    typeof value === 'bigint' ? String(value) : value,
+const isObject = (value: unknown): value is Fields => typeof value === 'object' && value !== null;
+const listField = new Set(['storage']);
+const progressFields = new Set(['version', 'bytes', 'lagMs', 'newest']);
+const newestEpochOf = (one: Fields): unknown =>
+  (isObject(one['newest']) ? one['newest'] : one)['epoch'];
+
+function isRowProgress(was: unknown, is: unknown): boolean {
+  return (
+    isObject(was) &&
+    isObject(is) &&
+    (was['version'] === 0) === (is['version'] === 0) &&
+    (was['lagMs'] === null) === (is['lagMs'] === null) &&
+    newestEpochOf(was) === newestEpochOf(is) &&
+    isSameExcept(was, is, progressFields)
   );
-});
+}
+
+function isSameExcept(a: Fields, b: Fields, ignored: ReadonlySet<string>): boolean {
+  for (const key in a) if (!ignored.has(key) && !isSameValue(a[key], b[key])) return false;
+  for (const key in b)
+    if (!ignored.has(key) && a[key] === undefined && b[key] !== undefined) return false;
+  return true;
+}
 
 const numbersByStorage = recordOf(z.int()).transform((numbers) => {
   const entries = Object.entries(numbers).filter(([id]) => /^[0-9a-f]{16}$/.test(id));

@@ -28,7 +28,7 @@ import {
 } from '../lease/guard-api.ts';
 import { guardRunFiles, type GuardStart } from '../lease/guard-start.ts';
 import { isSupervised } from '../guard/supervisor.ts';
-import { LineSplitter } from '../guard/lines.ts';
+import { LineSplitter, batchWrites } from '../guard/lines.ts';
 import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/model.ts';
 import { isOpenHere } from '../plan/leases/holders.ts';
 import type { Clock, Log, Timer } from '../base/ports.ts';
@@ -395,6 +395,7 @@ export class LeaseLink implements LeaseApi {
   }
 
   #write(message: ToGuard): void {
+    if (this.#socket !== null && message.kind === 'command') batchWrites(this.#socket);
     this.#socket?.write(`${JSON.stringify(message)}\n`);
   }
 

@@ -1,4 +1,5 @@
 /** Splits a byte stream into lines. A peer that never ends its line uses at most `lineBytesMax` of memory. */
+import type { Writable } from 'node:stream';
 
 const newline = 10;
 
@@ -37,4 +38,10 @@ export class LineSplitter {
     }
     return this.#bytes > this.#lineBytesMax ? null : lines;
   }
+}
+
+/** Makes the writes of this tick share a system call, so that they wake the reader only once. */
+export function batchWrites(socket: Writable): void {
+  socket.cork();
+  process.nextTick(() => socket.uncork());
 }

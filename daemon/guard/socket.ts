@@ -7,7 +7,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
 import type { Log } from '../base/ports.ts';
 import { isLineId } from './validation.ts';
-import { LineSplitter } from './lines.ts';
+import { LineSplitter, batchWrites } from './lines.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 
 /** Maximum length of a line. A desired state with 4096 leases takes 3 MB. */
@@ -42,6 +42,7 @@ export class Connection {
   }
 
   send(line: FromGuard): void {
+    if (line.kind === 'reply') batchWrites(this.#socket);
     this.sendText(JSON.stringify(line));
   }
 
@@ -59,7 +60,7 @@ export class Connection {
 
   /** Whether the client has not yet read earlier output, so that another status update would only wait in the buffer. */
   get isBehind(): boolean {
-    return this.#socket.writableLength > 0;
+    return this.#socket.writableLength > 0 && this.#socket.writableCorked === 0;
   }
 }
 

@@ -13,6 +13,7 @@ import type { Pacer } from './pacer.ts';
 import type { Stream } from '@libp2p/interface';
 import type { Config } from '../base/config.ts';
 import type { NetworkLimits } from './limits.ts';
+import { coalesceWindowUpdates } from './coalesced-writes.ts';
 
 const callTimeoutMs = 30_000;
 const closeTimeoutMs = 5_000;
@@ -165,6 +166,7 @@ export class Rpc {
   #messageStream(peer: NodeId, stream: Stream, purpose: StreamPurpose): MessageStream {
     const { bulk, pacer, config } = this.#options;
     const framed = new FramedStream(stream, config.frameBytesMax);
+    if (purpose === 'copies') coalesceWindowUpdates(stream);
     const lost = (error: unknown): never => {
       throw bulk.unreachable(peer, error);
     };

@@ -105,11 +105,16 @@ export class Facts {
     invariant(topicPattern.test(topic), `'${topic}' must be a valid topic name`);
     const mine = this.#byOwner.get(self)?.get(topic);
     if (mine !== undefined && isSameValue(mine.record.body, value)) return null;
-    if (encode(value).length > config.factBytesMax) return 'too-large';
-    return this.#write(topic, value, Math.max(0, Math.round(now.wallMs)), now.monotonicMs);
+    const fact = this.#sign(topic, value, Math.max(0, Math.round(now.wallMs)), now.monotonicMs);
+    const isTooLarge =
+      fact.signed.length > config.factBytesMax && encode(value).length > config.factBytesMax;
+    if (isTooLarge) return 'too-large';
+    this.#echoes.delete(topic);
+    this.#store(fact);
+    return fact;
   }
 
-  #write(topic: string, body: unknown, at: number, bornMs: number): StoredFact {
+  #sign(topic: string, body: unknown, at: number, bornMs: number): StoredFact {
     const { self, keys, clusterId } = this.#options;
     const record: FactRecord = {
       kind: 'fact',
@@ -123,10 +128,7 @@ export class Facts {
       body,
     };
     const signed = seal(record, (bytes) => keys.sign(bytes));
-    const stored: StoredFact = { signed, record, owner: self, bornMs };
-    this.#echoes.delete(topic);
-    this.#store(stored);
-    return stored;
+    return { signed, record, owner: self, bornMs };
   }
 
   /**
@@ -177,7 +179,7 @@ export class Facts {
     if (record.incarnation < this.#incarnation) return 'known';
     this.#incarnation = record.incarnation + 1;
     for (const { record: old, bornMs } of Array.from(mine.values()))
-      this.#write(old.topic, old.body, old.at, bornMs);
+      this.#store(this.#sign(old.topic, old.body, old.at, bornMs));
     return 'known';
   }
 

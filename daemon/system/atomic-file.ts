@@ -43,7 +43,8 @@ export async function writeDurably(
   try {
     const file = await open(temp, 'wx', mode);
     try {
-      await file.chmod(mode);
+      // The umask may have removed the permissions of others.
+      if ((mode & 0o077) !== 0) await file.chmod(mode);
       await file.writeFile(text);
       await file.sync();
     } finally {

@@ -116,7 +116,12 @@ export class TrafficGate {
     if (this.#dirty.size === 0) return;
     const states = [...this.#dirty].flatMap((name) => this.#leases.get(name) ?? []);
     this.#dirty.clear();
-    this.#write(this.#refreshLines(states));
+    const live = [...this.#leases.values()].filter(({ untilMs }) => untilMs !== null);
+    const count = (some: readonly TrafficState[]): number =>
+      some.reduce((sum, { addresses }) => sum + addresses.length, 0);
+    // nft reads its input one byte at a time, and refilling the set names each address once instead of three times.
+    const isRefill = count(live) <= Math.min(addressesPerLineMax, 2 * count(states));
+    this.#write(isRefill ? [this.#refillLine(live)] : this.#refreshLines(states));
   }
 
   /** Stops nft but leaves the table in place, so that its entries still expire on time. */
@@ -208,6 +213,18 @@ export class TrafficGate {
     this.#write([[...lines, ...fill, ...refresh].join('; ')]);
   }
 
+  #refillLine(states: readonly TrafficState[]): string {
+    const set = `ip ${this.#table} live`;
+    const nowMs = this.#nowMs();
+    const elements = new Map<string, string>();
+    for (const { addresses, untilMs } of states) {
+      const leftMs = Math.floor((untilMs ?? 0) - nowMs);
+      if (leftMs > 0) for (const one of addresses) elements.set(one, elementOf(one, leftMs));
+    }
+    const fill = `; add element ${set} { ${[...elements.values()].join(',')} }`;
+    return `flush set ${set}${elements.size === 0 ? '' : fill}`;
+  }
+
   #refreshLines(states: readonly TrafficState[]): string[] {
     const set = `ip ${this.#table} live`;
     const nowMs = this.#nowMs();
@@ -223,8 +240,7 @@ export class TrafficGate {
         const names = chunk.join(', ');
         const parts = [`add element ${set} { ${there} }`, `delete element ${set} { ${names} }`];
         if (leftMs > 0) {
-          const end = leftMs > endlessMs ? '' : ` timeout ${leftMs}ms`;
-          const timed = chunk.map((address) => `${address}${end}`).join(', ');
+          const timed = chunk.map((address) => elementOf(address, leftMs)).join(', ');
           parts.push(`add element ${set} { ${timed} }`);
         }
         lines.push(parts.join('; '));
@@ -241,6 +257,10 @@ export class TrafficGate {
       this.#onExit(this.#child, 'nft is not reading its input');
     }
   }
+}
+
+function elementOf(address: string, leftMs: number): string {
+  return leftMs > endlessMs ? address : `${address} timeout ${leftMs}ms`;
 }
 
 function* chunksOf(list: readonly string[]): Generator<readonly string[]> {

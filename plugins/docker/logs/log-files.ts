@@ -10,6 +10,7 @@ export interface ContainerLogFile {
   readonly service: string;
   readonly instance: string;
   readonly path: string;
+  readonly isRunning: boolean;
   /** Whether the container is stopped and waits for secrets, which therefore cannot be masked in its output. */
   readonly lacksSecrets: boolean;
 }
@@ -31,6 +32,7 @@ export function logFilesOf(engine: Engine, observer: Observer): ContainerLogFile
     service: labels[label.service] ?? '',
     instance: labels[label.instance] ?? '',
     path: `${dir}/${id}/${id}-json.log`,
+    isRunning,
     lacksSecrets: !isRunning && waiting.some(({ containerId }) => containerId === id),
   }));
 }

@@ -25,6 +25,8 @@ const keptBytes = 16 << 10;
 /** A backlog is watched for this long, and skipped if it would then take more than `catchUpMsMax` to collect. */
 const watchMs = 5_000;
 const catchUpMsMax = 60_000;
+/** A container that has not started within `startWaitMs`, as on a standby, is only checked this often. */
+const [unstartedCheckMs, startWaitMs] = [5_000, 30_000];
 
 export class ContainerCollector {
   readonly #options: ContainerOptions;
@@ -57,7 +59,7 @@ export class ContainerCollector {
       const follower =
         this.#followers.get(key) ?? new Follower(key, container, this.#startMs, this.#options);
       this.#followers.set(key, follower);
-      if (!follower.file.isOpen && !container.lacksSecrets) follower.file.refresh();
+      if (!container.lacksSecrets) follower.open(container.isRunning);
     }
   }
 
@@ -102,6 +104,8 @@ class Follower {
   #startMs: number;
   #backlog: { readonly atMs: number; readonly bytes: number } | null = null;
   #skippedBytes = 0;
+  readonly #listedMs: number;
+  #openAtMs = 0;
   /** For each stream, the time of a long line whose remaining pieces are ignored. */
   readonly #truncated = new Map<unknown, string>();
 
@@ -117,6 +121,16 @@ class Follower {
     this.#from = { source: container.instance, service: container.service };
     this.#options = options;
     this.#startMs = options.cursors.has(key) ? 0 : startMs;
+    this.#listedMs = options.clock.monotonicMs();
+  }
+
+  /** Opens the file, which exists once the container has started. */
+  open(isRunning: boolean): void {
+    if (this.file.isOpen) return;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (!isRunning && nowMs < this.#openAtMs) return;
+    if (nowMs > this.#listedMs + startWaitMs) this.#openAtMs = nowMs + unstartedCheckMs;
+    this.file.refresh();
   }
 
   /** A list that was requested just before a container was created lacks it, so the file must be gone too. */

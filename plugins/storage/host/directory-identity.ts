@@ -43,6 +43,11 @@ export class DirectoryIdentity {
     this.#parts = parts;
   }
 
+  /** True until `verify` has run after the last `recordDiskCheck`. */
+  get isDiskChecked(): boolean {
+    return this.#isDiskChecked;
+  }
+
   /** Records that the path's disk has just been checked, and which paths within the storage containers mount. */
   recordDiskCheck(mounted: readonly string[]): void {
     this.#mounted = mounted;

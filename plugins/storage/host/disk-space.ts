@@ -7,6 +7,7 @@ import { CopyError } from './copy-error.ts';
 import { workDirectory } from './files.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import type { Timers } from '../../timers.ts';
+import { FollowingController } from '../../../daemon/base/following-controller.ts';
 
 /** How often free space is checked during a transfer. A fast disk writes a few hundred megabytes in this time. */
 const pollMs = 200;
@@ -58,7 +59,7 @@ export async function whileSpaceLasts<T>(
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const full = new AbortController();
+  const full = new FollowingController(signal);
   const check = async (): Promise<void> => {
     const { freeBytes, floorBytes } = await diskSpaceAt(path);
     if (freeBytes >= floorBytes) return;
@@ -66,16 +67,20 @@ export async function whileSpaceLasts<T>(
       new NoRoomError(`not enough disk space at ${path}: only ${formatBytes(freeBytes)} left`),
     );
   };
+  const throwIfFull = (): void => {
+    if (full.signal.reason instanceof NoRoomError) throw full.signal.reason;
+  };
   // Ignore errors. If the path has disappeared, the transfer itself reports that.
   const stopChecks = timers.every(pollMs, () => void check().catch(() => undefined));
   try {
-    const done = await work(AbortSignal.any([signal, full.signal]));
-    full.signal.throwIfAborted();
+    const done = await work(full.signal);
+    throwIfFull();
     return done;
   } catch (error) {
-    full.signal.throwIfAborted();
+    throwIfFull();
     throw error;
   } finally {
     stopChecks();
+    full.detach();
   }
 }

@@ -371,19 +371,28 @@ export class ManagedStorage {
     if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
   }
 
-  /** Checks for new writes on the primary, and for a quarantined copy and a full disk on other hosts. */
-  async look(): Promise<void> {
-    if (this.desired.driver === 'local') return;
+  /**
+   * Checks for new writes on the primary, and for a quarantined copy and a full disk on other hosts. Returns false if
+   * the files are known to be unchanged.
+   */
+  async look(): Promise<boolean> {
+    if (this.desired.driver === 'local') return true;
     if (this.desired.epoch === null) {
+      await dropInherited(this.#parts);
       await lookAtQuarantine(this.#parts, this.snapshots);
       const subvolumes = this.snapshots?.subvolumes.directory;
-      return await this.#disk.check(this.#nowMs(), this.#layout.path, subvolumes);
+      await this.#disk.check(this.#nowMs(), this.#layout.path, subvolumes);
+      return true;
     }
-    await this.#alone(async () => {
-      if (this.#state.role !== 'active') return;
+    return await this.#alone(async () => {
+      if (this.#state.role !== 'active') return true;
+      const isNormal = this.#status.fault === null && !this.#status.isLost;
+      const wasLate = this.#status.isLate(this.#nowMs());
+      if (isNormal && !wasLate && (await this.snapshots?.isUnchanged()) === true) return false;
       try {
         await this.#replicator.poll();
         this.#status.fault = null;
+        return true;
       } catch (error) {
         // Until a scan succeeds again, no replica counts as in sync.
         this.#status.fault = `${this.method === 'rsync' ? 'cannot scan the storage' : 'cannot take a snapshot'}: ${reasonOf(error)}`;
@@ -444,9 +453,15 @@ export class ManagedStorage {
    */
   async follow(isEager = false): Promise<boolean> {
     const { epoch, version } = this.#state;
-    await dropInherited(this.#parts);
     const isDone = await this.#pull(isEager, 'routine');
     return isDone && (this.#state.epoch !== epoch || this.#state.version !== version);
+  }
+
+  /** Whether this host is a standby that knows of a newer version, or has to retry a transfer. */
+  get isBehind(): boolean {
+    if (this.desired.epoch !== null) return false;
+    this.#learn();
+    return this.#status.source(false) !== null;
   }
 
   async #pull(isEager: boolean, kind: PullKind): Promise<boolean> {

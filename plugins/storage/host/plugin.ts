@@ -46,8 +46,10 @@ import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import { rsyncFault } from './programs.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
 import { Pipes } from './btrfs/pipes.ts';
+import { Streams } from './btrfs/streams.ts';
+import { Pruner } from './btrfs/pruner.ts';
+import { Flushes } from './btrfs/flushes.ts';
 
-const publishEveryMs = 500;
 /**
  * How long a reconcile waits for one storage. A longer operation, such as copying files into a btrfs subvolume,
  * continues in the background.
@@ -75,7 +77,10 @@ export function storagePlugin(ports: StoragePorts): Plugin<RunningStorage> {
       const support = new SnapshotSupport(context, ports.mountProblem);
       await support.start();
       const changes = new Changes(() => context.clock.monotonicMs());
-      const parts = { context, ports, relay, pipes, changes, hostProblem: () => support.problem };
+      const flushes = new Flushes(context.timers);
+      const streams = new Streams(ports, context.timers);
+      const hostProblem = (): string | null => support.problem;
+      const parts = { context, ports, relay, pipes, streams, flushes, changes, hostProblem };
       return new Storage(parts, paths, support);
     },
   };
@@ -108,6 +113,7 @@ class Storage implements RunningStorage {
   /** The desired state of the last reconcile. */
   #view: DesiredView | null = null;
   readonly #mover: Mover;
+  readonly #pruner: Pruner;
   #isPublishDue = false;
   #published = '';
   /** The paths whose replicas another host also had when this host was about to leave the cluster. */
@@ -120,6 +126,7 @@ class Storage implements RunningStorage {
     this.#paths = paths;
     this.#support = support;
     this.#mover = new Mover(paths.registry, options.context);
+    this.#pruner = new Pruner(options.context.log);
     this.#scheduler = new ReplicationScheduler(options, () => this.#publishSoon());
     this.#begin();
   }
@@ -137,15 +144,39 @@ class Storage implements RunningStorage {
       await this.#firstReconcile;
       await serve(from, stream);
     });
-    timers.loop(pollIntervalMs, () => this.#round());
-    // Publish on a separate timer, so that other hosts learn about a slow scan while it runs.
-    timers.every(publishEveryMs, () => {
-      this.#publish();
-      for (const [id, managed] of this.#managed)
-        if (this.#pathProblem(id) === null && !(managed.method === 'rsync' && this.#rsyncFault))
-          this.#scheduler.follow(id, managed, this.#desired.get(id)?.active?.host);
-      this.#scheduler.verifyNext([...this.#managed.values()]);
+    this.#scheduleRound();
+    timers.loop(pollIntervalMs, () => this.#checkPaths());
+    const stopListening = this.#ports.onFacts(timers.listener(() => this.#follow()));
+    timers.stopped.addEventListener('abort', stopListening);
+  }
+
+  /**
+   * All hosts poll when the wall clock reaches a second. A standby then gets the snapshots of all primaries together, and
+   * they share its commits and its next status. Nothing depends on the clocks being right.
+   */
+  #scheduleRound(): void {
+    const { clock, timers } = this.#context;
+    const nowMs = clock.wallMs();
+    timers.after((Math.round(nowMs / pollIntervalMs) + 1) * pollIntervalMs - nowMs, () => {
+      this.#scheduleRound();
+      timers.once(() => this.#round());
     });
+  }
+
+  /** Waits for nothing, so that other hosts learn about a slow scan while it runs. */
+  #round(): void {
+    this.#pruner.start(this.#managed.values());
+    this.#publish();
+    for (const [id, managed] of this.#managed)
+      this.#context.timers.once(() => this.#poll(id, managed));
+    this.#follow();
+    this.#scheduler.verifyNext([...this.#managed.values()]);
+  }
+
+  #follow(): void {
+    for (const [id, managed] of this.#managed)
+      if (this.#pathProblem(id) === null && !(managed.method === 'rsync' && this.#rsyncFault))
+        this.#scheduler.follow(id, managed, this.#desired.get(id)?.active?.host);
   }
 
   async reconcile(view: DesiredView): Promise<ReconcileOutcome> {
@@ -199,6 +230,7 @@ class Storage implements RunningStorage {
     this.#lost = lost;
     if (this.#rsyncFault !== null) failures.push(this.#rsyncFault);
     this.#publish();
+    this.#follow();
     return { changes, failures };
   }
 
@@ -266,6 +298,7 @@ class Storage implements RunningStorage {
       if (desired !== undefined && managed.isOf(desired, this.#paths.pathOf(id))) continue;
       await managed.stop();
       this.#managed.delete(id);
+      await this.#pruner.done;
       former.set(id, managed);
     }
     return former;
@@ -398,6 +431,7 @@ class Storage implements RunningStorage {
   async stop(): Promise<void> {
     this.#reconciled.resolve();
     await Promise.all([...this.#managed.values()].map((managed) => managed.stop()));
+    await this.#pruner.done;
   }
 
   async accept(id: ObjectId): Promise<boolean> {
@@ -542,10 +576,7 @@ class Storage implements RunningStorage {
     return managed;
   }
 
-  /** Starts a poll of every storage, and checks the paths. */
-  async #round(): Promise<void> {
-    for (const [id, managed] of this.#managed)
-      this.#context.timers.once(() => this.#poll(id, managed));
+  async #checkPaths(): Promise<void> {
     try {
       if (!this.#isReconciling && this.#paths.isLeftoverScanDue())
         await this.#serialized(() => this.#paths.scanLeftovers());
@@ -559,12 +590,13 @@ class Storage implements RunningStorage {
   async #poll(id: string, managed: ManagedStorage): Promise<void> {
     if (this.#polling.has(id)) return;
     this.#polling.add(id);
+    let mayHaveChanged = true;
     try {
       // The files at an unusable path are not the storage's data, so do not scan them.
       if (this.#pathProblem(id) !== null) await managed.checkForLoss();
       else {
-        await managed.look();
-        await this.#paths.lookAt(id, managed.hasCopy);
+        mayHaveChanged = await managed.look();
+        if (mayHaveChanged) await this.#paths.lookAt(id, managed.hasCopy);
       }
     } catch (error) {
       this.#context.log.warn('storage.look-failed', { storage: id, reason: String(error) });
@@ -573,7 +605,7 @@ class Storage implements RunningStorage {
     // The next regular publication is soon enough for a standby, whose transfers are published when they end.
     if (managed.desired.epoch === null) return;
     managed.confirmCopies();
-    this.#publishSoon();
+    if (mayHaveChanged) this.#publishSoon();
   }
 
   #publishSoon(): void {

@@ -38,6 +38,8 @@ export interface StoragePorts {
    * last heard from, or the age of the status if the host's daemon has restarted since.
    */
   facts(): readonly HostStatus[];
+  /** Calls `listener` when another host has published its status. Returns a function that stops that. */
+  onFacts(listener: () => void): () => void;
   /** Asks the other hosts for their current status. Hosts that do not respond or are leaving are left out. */
   askOthers(): Promise<readonly StorageFact[]>;
   /**

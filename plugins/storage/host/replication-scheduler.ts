@@ -6,6 +6,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { ManagedStorage } from './managed.ts';
 import type { HostParts } from './replicator.ts';
 import { backoff } from '../../timers.ts';
+import { holdMs } from './btrfs/primary.ts';
 
 const failureWaitMsMin = 1_000;
 const failureWaitMsMax = 30_000;
@@ -21,6 +22,7 @@ export class ReplicationScheduler {
     { atMs: number; failures: number; wasAway: boolean; source: HostId | undefined }
   >();
   readonly #following = new Set<string>();
+  readonly #copiedMs = new WeakMap<ManagedStorage, number>();
 
   /** `onNews` is called when a transfer has completed or failed. */
   constructor(parts: HostParts, onNews: () => void) {
@@ -34,12 +36,13 @@ export class ReplicationScheduler {
     // from the new one.
     if (this.#retryAtMs.get(id)?.source !== source) this.#retryAtMs.delete(id);
     const retry = this.#retryAtMs.get(id);
+    if (this.#following.has(id) || (!isEager && retry === undefined && !managed.isBehind)) return;
     const nowMs = this.#parts.context.clock.monotonicMs();
     // Retry immediately when the primary comes back online, because the replica is falling further behind.
-    const wasAway = !this.#isOnline(source);
+    const wasAway = !this.#onlineHosts().has(source);
     const isBack = retry?.wasAway === true && !wasAway;
     const mustWait = retry !== undefined && nowMs < retry.atMs && !isBack;
-    if (this.#following.has(id) || mustWait) return;
+    if (mustWait) return;
     this.#following.add(id);
     this.#parts.context.timers.once(async () => {
       const hasCopied = await managed.follow(isEager).finally(() => this.#following.delete(id));
@@ -49,23 +52,27 @@ export class ReplicationScheduler {
       if (hasFailed) this.#retryAtMs.set(id, { atMs, failures, wasAway, source });
       else this.#retryAtMs.delete(id);
       if (hasCopied || hasFailed) this.#onNews();
-      // Request the next snapshot right away, since the data is probably still changing. The primary holds the request
-      // until it has one.
-      if (hasCopied && managed.method === 'snapshots') this.follow(id, managed, source, true);
+      if (!hasCopied || managed.method !== 'snapshots') return;
+      // If the data keeps changing, request the next snapshot right away. The primary holds the request until it has one.
+      const copiedMs = this.#parts.context.clock.monotonicMs();
+      const isBusy = copiedMs - (this.#copiedMs.get(managed) ?? -Infinity) < holdMs;
+      this.#copiedMs.set(managed, copiedMs);
+      this.follow(id, managed, source, isBusy);
     });
   }
 
   /** Starts a verification that is due. Only one runs at a time, because each reads all data of a storage. */
   verifyNext(all: readonly ManagedStorage[]): void {
     if (all.some(({ verifier }) => verifier.isBusy)) return;
+    const online = this.#onlineHosts();
     for (const { verifier, desired } of all) {
-      if (this.#isOnline(desired.active?.host)) verifier.startIfDue();
+      if (online.has(desired.active?.host)) verifier.startIfDue();
       if (verifier.isBusy) return;
     }
   }
 
-  #isOnline(source: HostId | undefined): boolean {
+  #onlineHosts(): ReadonlySet<HostId | undefined> {
     const facts = this.#parts.ports.facts();
-    return facts.some((one) => one.host === source && one.ageMs < onlineMsMax);
+    return new Set(facts.filter(({ ageMs }) => ageMs < onlineMsMax).map(({ host }) => host));
   }
 }

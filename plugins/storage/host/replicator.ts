@@ -9,6 +9,8 @@ import type { DirectoryIdentity } from './directory-identity.ts';
 import type { Active, StorageStatus } from './storage-status.ts';
 import type { CopyRequest } from './wire.ts';
 import type { Pipes } from './btrfs/pipes.ts';
+import type { Streams } from './btrfs/streams.ts';
+import type { Flushes } from './btrfs/flushes.ts';
 
 export interface HostParts {
   readonly context: PluginContext;
@@ -16,6 +18,8 @@ export interface HostParts {
   /** The path of the script that rsync uses as its remote shell to reach the other host. */
   readonly relay: string;
   readonly pipes: Pipes;
+  readonly streams: Streams;
+  readonly flushes: Flushes;
   readonly changes: Changes;
   /** Returns why this host cannot use snapshots for any storage, or null if it can. */
   readonly hostProblem: () => string | null;

@@ -3,6 +3,7 @@
  * and a full disk is a common reason to move a storage. A spare file keeps the blocks for that. On a full disk it is
  * overwritten in place and swapped with the state file, which allocates nothing and frees nothing for others to take.
  */
+import { existsSync } from 'node:fs';
 import { link, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { writeDurably } from '../../../daemon/system/atomic-file.ts';
@@ -23,7 +24,7 @@ export async function writeStateFile(path: string, text: string): Promise<void> 
 /** Creates the spare file if it is missing. If there is no space for it now, the next write creates it. */
 export async function reserveSpare(path: string, text: string): Promise<void> {
   const spare = spareOf(path);
-  if (!(await exists(spare))) await orNull(writeDurably(spare, text), diskFullCodes);
+  if (!existsSync(spare)) await orNull(writeDurably(spare, text), diskFullCodes);
 }
 
 function spareOf(path: string): string {

@@ -139,6 +139,10 @@ export class StorageStatus {
       : { isFit: true, why: '' };
   }
 
+  isLate(nowMs: number): boolean {
+    return !this.isReleased && nowMs - this.lookedMs > lateMs;
+  }
+
   row(nowMs: number): StorageFactRow {
     const { driver, name, id } = this.desired;
     if (driver === 'local') return localRow(name, id, this.desired.epoch);
@@ -150,7 +154,6 @@ export class StorageStatus {
     const hasNewest = epoch > newest.epoch || (epoch === newest.epoch && version >= newest.version);
     const state = role === 'active' ? 'active' : role === 'none' ? 'absent' : 'replica';
     const lagMs = role === 'active' ? 0 : role === 'none' ? null : this.#known.lagMs(this.state);
-    const isLate = !this.isReleased && nowMs - this.lookedMs > lateMs;
     const isResting =
       role === 'active' ? this.desired.epoch === null : role === 'copy' && lagMs === null;
     return {
@@ -172,7 +175,7 @@ export class StorageStatus {
       ...(role === 'active' && from !== null ? { from, past: past.slice(1) } : {}),
       ...(role === 'active' && inherited !== undefined ? { inherited } : {}),
       ...(hasNewest && role !== 'none' ? {} : { newest }),
-      ...(role === 'active' && isLate ? { isLate: true } : {}),
+      ...(role === 'active' && this.isLate(nowMs) ? { isLate: true } : {}),
       ...(role === 'active' && this.isLost ? { isLost: true } : {}),
       ...(role === 'active' && failover !== undefined ? { failover } : {}),
       ...(this.progress === null ? {} : { progress: this.progress }),

@@ -4,7 +4,7 @@
  *
  * 1. The client sends a request (JSON), and the server responds (JSON).
  * 2. Both sides exchange data.
- * 3. The server sends a final message (JSON), and both sides close.
+ * 3. The server sends a final message (JSON). Both sides close, or go back to 1 if both have set `isReusable`.
  *
  * The server may send an empty data message at any time as a keep-alive. It responds to a `VerifyRequest` with the data
  * of a manifest (see `verify/manifest.ts`) and the final message.
@@ -36,6 +36,8 @@ const copyRequest = z.object({
   args: z.string().max(256).array().max(16),
   /** The snapshots that the standby has. If present, requests a btrfs send stream; otherwise requests rsync. */
   snapshots: z.string().array().optional(),
+  /** Whether another request may follow on this stream. Earlier releases ignore it. */
+  isReusable: z.boolean().optional(),
 });
 
 /** Asks for the checksums of the version that a standby has. Only for a primary whose status has `verification`. */
@@ -66,7 +68,12 @@ const copyAnswer = z.union([
 ]);
 
 /** `version` is the version that was copied, or null if the data changed during the transfer. */
-const copyEnd = z.object({ exit: z.int(), version: z.int().nullable(), why: textOrEmpty });
+const copyEnd = z.object({
+  exit: z.int(),
+  version: z.int().nullable(),
+  why: textOrEmpty,
+  isReusable: z.boolean().optional(),
+});
 
 export type CopyRequest = Parsed<typeof copyRequest>;
 export type VerifyRequest = Parsed<typeof verifyRequest>;

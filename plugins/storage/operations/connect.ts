@@ -18,8 +18,9 @@ import {
   storageFactFilter,
   storageLease,
 } from '../../../daemon/exclusive/storage-facts.ts';
-import { derived } from '../../../crdt/memoized.ts';
+import { derived, memoized } from '../../../crdt/memoized.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import type { GuardStatus } from '../../../daemon/lease/guard-api.ts';
 
 export function storagePorts(context: HostContext): StoragePorts {
   const { node, network } = context.member;
@@ -66,6 +67,15 @@ export function storagePorts(context: HostContext): StoragePorts {
       );
     },
     facts: () => statusOfHosts(context),
+    onFacts: (listener) => {
+      let seen: readonly unknown[] = [];
+      return node.onChange(() => {
+        const others = node.facts(storageTopic).filter(({ owner }) => owner !== node.self.node);
+        const isNew = others.some((entry, index) => entry !== seen[index]);
+        seen = others;
+        if (isNew) listener();
+      });
+    },
   };
 }
 
@@ -104,7 +114,8 @@ const statusOfHosts = derived(
  */
 function heldAgoMs({ leases, member }: HostContext, storage: ObjectId): number | null {
   const { env, self } = member.node;
-  const lease = leases.link.status()?.leases.find((one) => one.name === storageLease(env, storage));
+  const status = leases.link.status();
+  const lease = status === null ? undefined : leasesByName(status).get(storageLease(env, storage));
   if (lease === undefined || lease.holder === null || lease.holder.owner.host === self.host)
     return null;
   const { state, remainMs } = lease.holder;
@@ -113,6 +124,10 @@ function heldAgoMs({ leases, member }: HostContext, storage: ObjectId): number |
   if (state === 'parked') return 0;
   return remainMs > 0 ? Math.max(0, resolveProfile(lease.profile).exclusionMs - remainMs) : null;
 }
+
+const leasesByName = memoized(
+  ({ leases }: GuardStatus) => new Map(leases.map((lease) => [lease.name, lease])),
+);
 
 function copySetPorts(context: HostContext): Pick<StoragePorts, 'confirmCopies' | 'hasLastWrite'> {
   const { node } = context.member;

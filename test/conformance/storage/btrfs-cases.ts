@@ -81,7 +81,7 @@ class Pool {
   }
 
   changesSince(name: string): ReturnType<Changes['since']> {
-    return new Changes(() => 0).since(name, { fileSystem: this.point, directory: this.point }, 0);
+    return new Changes(() => 0).since(name, { pool: null, directory: this.point }, 0);
   }
 
   async send(name: string, parent?: string): Promise<Buffer> {

@@ -81,6 +81,7 @@ export class RigHost {
   settings: Partial<DesiredStorage> = {};
   mountProblem: string | null = null;
   snapshotWaitMs: number | undefined;
+  onFacts: (() => void) | null = null;
   /** The instances on this host, with only the fields that the plugin reads. */
   instances: readonly object[] = [];
   readonly #rig: StorageRig;
@@ -184,6 +185,10 @@ export class RigHost {
         [...this.#rig.hosts.values()]
           .filter((host) => host.fact !== null && (host === this || !this.#rig.cut.has(host.id)))
           .map((host) => ({ host: host.id, ageMs: 0, fact: host.fact as StorageFact })),
+      onFacts: (listener) => {
+        this.onFacts = listener;
+        return () => (this.onFacts = null);
+      },
       askOthers: async () =>
         [...this.#rig.hosts.values()]
           .filter((host) => host !== this && host.isServing)
@@ -249,6 +254,8 @@ export class RigHost {
       reportDamage: quiet,
       publish: (_topic, value) => {
         this.fact = value as StorageFact;
+        for (const host of this.#rig.hosts.values())
+          if (host !== this) setImmediate(() => host.onFacts?.());
       },
       blobs: {
         has: () => false,

@@ -59,6 +59,7 @@ class Container {
       service: 'shop',
       instance: 'shop-0',
       path: this.path,
+      isRunning: true,
       lacksSecrets: false,
     };
     this.collector!.follow(existsSync(this.path) ? [file] : []);

@@ -3,6 +3,7 @@
  * covers all storage on a file system, so idle storage needs no snapshot and no process of its own.
  */
 import { runScript } from './commands.ts';
+import type { Pool } from './pool.ts';
 
 interface Subvolume {
   /** The btrfs transaction that last changed the subvolume. */
@@ -17,8 +18,20 @@ interface Subvolume {
 
 interface Scan {
   readonly startedMs: number;
+  /** The latest time at which the list was known to cover every write. */
+  asOfMs: number;
+  /** The pool's latest transaction before the scan, which commits it. Any later change starts another one. */
+  transaction: number | undefined;
   readonly subvolumes: Promise<readonly Subvolume[]>;
 }
+
+interface Place {
+  readonly directory: string;
+  readonly pool: Pick<Pool, 'mountPoint' | 'activity'> | null;
+}
+
+/** An idle pool is still scanned this often, because its counters miss files that are overwritten in place on a full disk. */
+const idleScanMs = 10_000;
 
 export class Changes {
   readonly #nowMs: () => number;
@@ -30,31 +43,44 @@ export class Changes {
 
   /**
    * Whether a snapshot's source subvolume has changed since the snapshot was taken. `snapshot` is the end of the
-   * snapshot's path, and a scan that started after `notBeforeMs` is reused. In the result, `asOfMs` is the time up to
+   * snapshot's path, and a scan from after `notBeforeMs` is reused. In the result, `asOfMs` is the time up to
    * which all writes are covered, and `nested` names a nested subvolume, which snapshots would omit.
    */
   async since(
     snapshot: string,
-    where: { readonly fileSystem: string; readonly directory: string },
-    notBeforeMs: number,
+    where: Place,
+    notBeforeMs: number | 'now',
   ): Promise<{
     readonly hasChanged: boolean;
     readonly asOfMs: number;
     readonly nested: string | undefined;
   }> {
-    let scan = this.#scans.get(where.fileSystem);
-    if (scan === undefined || scan.startedMs <= notBeforeMs) {
-      scan = { startedMs: this.#nowMs(), subvolumes: listSubvolumes(where.directory) };
-      this.#scans.set(where.fileSystem, scan);
-    }
-    const all = await scan.subvolumes;
+    const { asOfMs, subvolumes } = this.#scan(where, notBeforeMs);
+    const all = await subvolumes;
     const taken = all.find(({ path }) => path.endsWith(snapshot));
     const source = all.find(({ uuid }) => uuid === taken?.parentUuid);
     const isSame =
       taken !== undefined && source !== undefined && source.generation <= taken.created;
     const inside = `${source?.path}/`;
     const nested = all.find(({ path }) => path.startsWith(inside))?.path.slice(inside.length);
-    return { hasChanged: !isSame, asOfMs: scan.startedMs, nested };
+    return { hasChanged: !isSame, asOfMs, nested };
+  }
+
+  #scan({ directory, pool }: Place, notBeforeMs: number | 'now'): Scan {
+    const [key, nowMs] = [pool?.mountPoint ?? directory, this.#nowMs()];
+    const last = notBeforeMs === 'now' ? undefined : this.#scans.get(key);
+    if (last !== undefined && last.asOfMs > Number(notBeforeMs)) return last;
+    const { transaction, isWriting = true } = pool?.activity() ?? {};
+    const isIdle = !isWriting && transaction === last?.transaction;
+    if (isIdle && last !== undefined && nowMs < last.startedMs + idleScanMs) {
+      last.asOfMs = nowMs;
+      return last;
+    }
+    const subvolumes = listSubvolumes(directory);
+    const scan = { startedMs: nowMs, asOfMs: nowMs, transaction, subvolumes };
+    subvolumes.catch(() => (scan.transaction = undefined));
+    this.#scans.set(key, scan);
+    return scan;
   }
 }
 

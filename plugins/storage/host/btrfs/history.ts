@@ -40,6 +40,7 @@ export class History {
   /** Snapshots that may contain damaged blocks, which an incremental transfer would pass on to the next replica. */
   #distrusted: ReadonlySet<Snapshot>;
   #evictedMs = Number.NEGATIVE_INFINITY;
+  #mayHaveExpired = false;
   /** True if the disk is nearly full, and no snapshot is left that may be deleted automatically. */
   #isOutOfSpace = false;
 
@@ -76,6 +77,7 @@ export class History {
   }
 
   add(snapshot: Snapshot): void {
+    this.#mayHaveExpired = true;
     this.#all = sortSnapshots([...this.#all, snapshot], this.#parts.status.desired.id);
   }
 
@@ -121,9 +123,14 @@ export class History {
     return kept;
   }
 
-  async prune(): Promise<void> {
+  /** Forgets the snapshots that have expired since the last call, and returns their directories for deletion. */
+  takeExpired(): readonly string[] {
+    if (!this.#mayHaveExpired) return [];
+    this.#mayHaveExpired = false;
     const kept = this.reasons();
-    await this.remove(this.#all.filter(({ name }) => !kept.has(name)));
+    const expired = this.#all.filter(({ name }) => !kept.has(name));
+    this.#all = this.#all.filter(({ name }) => kept.has(name));
+    return expired.map(({ name }) => this.#subvolumes.directoryOf(name));
   }
 
   /**

@@ -6,12 +6,15 @@ import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { run } from './commands.ts';
 import { orNull } from '../../../../daemon/base/system-calls.ts';
+import { FollowingController } from '../../../../daemon/base/following-controller.ts';
 
 const batchSize = 32;
+const disposed = new Error('the transfer has ended');
 
 interface Pipe extends AsyncDisposable {
   readonly path: string;
   readonly socket: Socket;
+  /** Aborted when the pipe fails or is disposed of, or with the signal that it was opened with. */
   readonly closed: AbortSignal;
 }
 
@@ -24,10 +27,10 @@ export class Pipes {
     this.#directory = directory;
   }
 
-  async open(direction: 'read' | 'write'): Promise<Pipe> {
+  async open(direction: 'read' | 'write', signal: AbortSignal): Promise<Pipe> {
     while (this.#unused.length === 0)
       await (this.#creating ??= this.#create().finally(() => (this.#creating = null)));
-    return openPipe(this.#unused.pop()!, direction);
+    return openPipe(this.#unused.pop()!, direction, signal);
   }
 
   async #create(): Promise<void> {
@@ -39,7 +42,7 @@ export class Pipes {
   }
 }
 
-function openPipe(path: string, direction: 'read' | 'write'): Pipe {
+function openPipe(path: string, direction: 'read' | 'write', signal: AbortSignal): Pipe {
   const readable = direction === 'read';
   // Open the writing end in read-write mode, so that it does not have to wait for a reader.
   const fd = openSync(
@@ -47,14 +50,15 @@ function openPipe(path: string, direction: 'read' | 'write'): Pipe {
     (readable ? constants.O_RDONLY : constants.O_RDWR) | constants.O_NONBLOCK,
   );
   const socket = new Socket({ fd, readable, writable: !readable });
-  const closed = new AbortController();
+  const closed = new FollowingController(signal);
   socket.on('error', (error) => closed.abort(error));
   return {
     path,
     socket,
     closed: closed.signal,
     [Symbol.asyncDispose]: async () => {
-      closed.abort();
+      closed.abort(disposed);
+      closed.detach();
       socket.destroy();
       await orNull(unlink(path));
     },

@@ -19,6 +19,7 @@ import { diskSpaceAt } from '../../../../daemon/system/disk-usage.ts';
 import { run, runScript } from './commands.ts';
 import { setFstabEntry } from '../../../shared/fstab.ts';
 import { readFileSync } from 'node:fs';
+import { unlessGone } from '../../../../daemon/base/system-calls.ts';
 
 const zfsType = 0x2fc12fc1;
 const mebibyte = 1 << 20;
@@ -37,6 +38,11 @@ const growthBytesMin = 16 * mebibyte;
  * commit, and ext4 has none either.
  */
 const mountOptions = 'loop,noatime,nodiscard,nodatasum';
+
+export interface PoolActivity {
+  readonly transaction: number;
+  readonly isWriting: boolean;
+}
 
 const pools = new Map<string, Pool>();
 
@@ -176,8 +182,26 @@ export class Pool {
    * can write gigabytes of such data per second.
    */
   #cachedBytes(): number {
-    if (this.#sysfs === null) return 0;
-    return Number(readFileSync(join(this.#sysfs, 'allocation/data/bytes_may_use'), 'utf8'));
+    return this.#counter('allocation/data/bytes_may_use') ?? 0;
+  }
+
+  /**
+   * Returns the number of the latest transaction, and whether any data is on its way to the disk, which joins a
+   * transaction only when it has arrived. Null if the kernel does not say, as before Linux 5.11.
+   */
+  activity(): PoolActivity | null {
+    // Read in the order in which a write passes through, so that it cannot slip past the counters.
+    const isWriting = ['bytes_may_use', 'bytes_reserved'].some(
+      (name) => this.#counter(`allocation/data/${name}`) !== 0,
+    );
+    const transaction = this.#counter('generation');
+    return transaction === null ? null : { transaction, isWriting };
+  }
+
+  #counter(name: string): number | null {
+    const sysfs = this.#sysfs;
+    if (sysfs === null) return null;
+    return unlessGone(() => Number(readFileSync(join(sysfs, name), 'utf8')), null);
   }
 
   async #create(): Promise<void> {

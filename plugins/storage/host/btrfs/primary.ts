@@ -13,9 +13,11 @@ import type { Subvolumes } from './subvolumes.ts';
 import { sendSnapshot } from './transfer.ts';
 import { bytesIn } from '../../../../daemon/system/disk-usage.ts';
 import { reasonOf } from '../../../../daemon/base/errors.ts';
+import type { HostId } from '../../../../crdt/ids.ts';
+import { backoff } from '../../../timers.ts';
 
 /** How long a standby's request waits for a new snapshot, or for another standby to finish with the current one. */
-const holdMs = 2_500;
+export const holdMs = 2_500;
 /** The snapshot interval without standbys, when snapshots are only needed for the hourly and daily history. */
 const aloneIntervalMs = 60_000;
 /**
@@ -30,7 +32,8 @@ const pollJitterMs = 300;
 const busyCheckEvery = 5;
 /** The maximum share of time spent measuring the storage's size, which reads every directory. */
 const measureShare = 0.005;
-const measureIntervalMsMin = 5_000;
+/** The size is measured less and less often while it changes by less than `measureStepBytes`. */
+const [measureIntervalMsMin, measureIntervalMsMax, measureStepBytes] = [5_000, 40_000, 1 << 20];
 
 type Request = IncomingRequest['request'];
 
@@ -54,6 +57,9 @@ export class SnapshotPrimary {
   #busyRounds = 0;
   #isMeasured = false;
   #measureAtMs = 0;
+  #steadyMeasures = 0;
+  /** The last stream if it was small, which the other standbys then get without another `btrfs send`. */
+  #sent: { readonly key: string; readonly message: Uint8Array; readonly to: HostId[] } | undefined;
 
   constructor(parts: StorageParts, subvolumes: Subvolumes, history: History) {
     this.#parts = parts;
@@ -67,39 +73,52 @@ export class SnapshotPrimary {
    * regardless of the interval.
    */
   async poll(isFinal = false): Promise<void> {
-    const { status, changes } = this.#parts;
-    const { directory, pool } = this.#subvolumes;
+    const { status } = this.#parts;
     await this.identity.verify();
     status.isLost = false;
-    this.#measure();
     const current = this.#current();
-    const isBusy = this.#busyRounds > busyCheckEvery && this.#busyRounds % busyCheckEvery !== 0;
-    if (current !== undefined && (isFinal || (!this.#isDirty && !isBusy))) {
-      const where = { fileSystem: pool?.mountPoint ?? directory, directory };
-      const notBeforeMs = Math.max(this.#finishedMs, this.#nowMs() - (isFinal ? 0 : pollJitterMs));
-      const { hasChanged, asOfMs, nested } = await changes.since(
-        `${current.name}/files`,
-        where,
-        notBeforeMs,
-      );
-      if (nested !== undefined)
-        throw new Error(
-          `${join(this.#subvolumes.path, nested)} is a nested subvolume, which snapshots do not include; replace it with a directory, or run \`trellis storage convert ${status.desired.name} --to rsync\``,
-        );
-      if (!hasChanged) {
-        status.lookedMs = asOfMs;
-        this.#busyRounds = 0;
-        this.#isDirty = false;
-        return;
-      }
-      this.#isDirty = true;
-    }
+    if (current !== undefined && (isFinal || this.#isWorthScanning()))
+      if (!(await this.#scan(current, isFinal))) return;
+    this.#measure();
     // A primary that has lost its role is not among the hosts.
     const { hosts = [] } = status.desired;
     const isAlone = hosts.every((host) => host === this.#parts.context.self.hostId);
     const intervalMs = Math.max(intervalMsOf(status.desired), isAlone ? aloneIntervalMs : 0);
     const isDue = this.#nowMs() - this.#startedMs >= intervalMs - pollJitterMs;
     if (isFinal || isDue || current === undefined) await this.take('auto');
+  }
+
+  /** Whether a scan shows that nothing was written. `poll` then has nothing to do, and otherwise reports any failure. */
+  async isUnchanged(): Promise<boolean> {
+    const current = this.#current();
+    if (current === undefined || this.identity.isDiskChecked || !this.#isWorthScanning())
+      return false;
+    return !(await this.#scan(current, false).catch(() => true));
+  }
+
+  #isWorthScanning(): boolean {
+    const isBusy = this.#busyRounds > busyCheckEvery && this.#busyRounds % busyCheckEvery !== 0;
+    return !this.#isDirty && !isBusy;
+  }
+
+  /** Returns whether the live data differs from the current snapshot. */
+  async #scan(current: Snapshot, isFinal: boolean): Promise<boolean> {
+    const { status, changes } = this.#parts;
+    const { hasChanged, asOfMs, nested } = await changes.since(
+      `${current.name}/files`,
+      this.#subvolumes,
+      isFinal ? 'now' : Math.max(this.#finishedMs, this.#nowMs() - pollJitterMs),
+    );
+    if (nested !== undefined)
+      throw new Error(
+        `${join(this.#subvolumes.path, nested)} is a nested subvolume, which snapshots do not include; replace it with a directory, or run \`trellis storage convert ${status.desired.name} --to rsync\``,
+      );
+    this.#isDirty = hasChanged;
+    if (hasChanged) return true;
+    status.lookedMs = asOfMs;
+    this.#busyRounds = 0;
+    this.#measure();
+    return false;
   }
 
   /** Takes a snapshot of the live data as the next version. */
@@ -126,8 +145,6 @@ export class SnapshotPrimary {
     this.#busyRounds++;
     this.#history.add(taken);
     this.#events.emit('change');
-    // A move waits for this snapshot with its services stopped.
-    if (this.#preparing === 0) await this.#history.prune();
     return taken;
   }
 
@@ -188,9 +205,18 @@ export class SnapshotPrimary {
     const base = parent === undefined ? null : this.#subvolumes.filesOf(parent.name);
     await this.#history.lend(from, [next.name, offer.parent ?? next.name], async () => {
       await stream.send(jsonPart({ isOk: true, wallMs: Date.now(), snapshot: offer }));
-      await sendSnapshot({ files, parent: base, pipes }, stream);
+      const key = `${offer.parent} ${offer.name}`;
+      const sent = this.#sent;
+      // A standby that asks again has rejected the stream, and gets a new one.
+      if (sent?.key === key && !sent.to.includes(from)) {
+        sent.to.push(from);
+        return await stream.send(sent.message);
+      }
+      const message = await sendSnapshot({ files, parent: base, pipes }, stream);
+      this.#sent = message === null || base === null ? undefined : { key, message, to: [from] };
     });
-    await stream.send(jsonPart({ exit: 0, version: next.version, why: '' }));
+    const { isReusable = false } = request;
+    await stream.send(jsonPart({ exit: 0, version: next.version, why: '', isReusable }));
   }
 
   /** Provides a snapshot with every write so far, which this request gets before the other standbys. */
@@ -228,14 +254,17 @@ export class SnapshotPrimary {
 
   /** Retries after each new snapshot and finished transfer. False if `holdMs` passes or the standby disconnects first. */
   async #waitFor(attempt: () => boolean, ended: AbortSignal): Promise<boolean> {
+    if (attempt()) return true;
     const { snapshotWaitMs = holdMs } = this.#parts.ports;
-    const signal = this.#parts.context.timers.timeout(snapshotWaitMs, ended);
+    const { signal, end } = this.#parts.context.timers.deadline(snapshotWaitMs, [ended]);
     try {
       while (!attempt()) await once(this.#events, 'change', { signal });
       return true;
     } catch (error) {
       if (!signal.aborted) throw error;
       return false;
+    } finally {
+      end();
     }
   }
 
@@ -258,12 +287,17 @@ export class SnapshotPrimary {
     this.#measureAtMs = Infinity;
     void bytesIn(this.#subvolumes.live)
       .then(
-        (bytes) => (status.bytes = bytes),
+        (bytes) => {
+          const isSteady = Math.abs(bytes - status.bytes) < measureStepBytes;
+          this.#steadyMeasures = isSteady ? this.#steadyMeasures + 1 : 0;
+          status.bytes = bytes;
+        },
         (error: unknown) => context.log.debug('storage.size-unknown', { reason: reasonOf(error) }),
       )
       .finally(() => {
         const waitMs = (this.#nowMs() - startedMs) / measureShare;
-        this.#measureAtMs = this.#nowMs() + Math.max(measureIntervalMsMin, waitMs);
+        const restMs = backoff(this.#steadyMeasures, measureIntervalMsMin, measureIntervalMsMax);
+        this.#measureAtMs = this.#nowMs() + Math.max(restMs, waitMs);
       });
   }
 

@@ -28,6 +28,9 @@ import { copyVerified, prepareImport } from './import.ts';
 import { orNull } from '../../../../daemon/base/system-calls.ts';
 import type { StorageFactRow } from '../../../../crdt/facts/storage-fact.ts';
 
+/** While nothing is written, the mount and the free space are checked about every five polls. */
+const idlePollMs = 4_500;
+
 export interface ListedSnapshot extends Snapshot {
   readonly reason: KeepReason;
 }
@@ -41,6 +44,7 @@ export class SnapshotReplicator implements Replicator {
   readonly #primary: SnapshotPrimary;
   readonly #standby: SnapshotStandby;
   #isInFstab = false;
+  #polledMs = Number.NEGATIVE_INFINITY;
   /** True if this host is no longer the primary, and its live data is saved elsewhere but has not been removed yet. */
   #hasObsoleteLive = false;
 
@@ -94,6 +98,13 @@ export class SnapshotReplicator implements Replicator {
     await this.subvolumes.mount('in-the-way');
     if (!this.#isInFstab) await this.subvolumes.mountAtBoot();
     this.#isInFstab = true;
+    this.#polledMs = this.#parts.context.clock.monotonicMs();
+  }
+
+  /** On the primary: whether nothing has been written since a recent `poll`, so that another one can wait. */
+  async isUnchanged(): Promise<boolean> {
+    const isRecent = this.#parts.context.clock.monotonicMs() < this.#polledMs + idlePollMs;
+    return isRecent && (await this.#primary.isUnchanged());
   }
 
   serve(incoming: IncomingRequest): Promise<void> {
@@ -184,6 +195,11 @@ export class SnapshotReplicator implements Replicator {
     return Promise.resolve();
   }
 
+  /** See `History.takeExpired`. */
+  takeExpired(): readonly string[] {
+    return this.#history.takeExpired();
+  }
+
   /** Lists this host's snapshots, oldest first. */
   list(): readonly ListedSnapshot[] {
     const reasons = this.#history.reasons();
@@ -245,7 +261,7 @@ export class SnapshotReplicator implements Replicator {
     const target = this.#history.all.find((one) => one.name === name);
     if (target === undefined) throw new Error(`this host has no snapshot ${name}`);
     this.#assertBelowLimit('before-rollback');
-    // Protect the snapshot that is being restored, because taking a new snapshot deletes expired ones.
+    // Protect the snapshot that is being restored, because it may expire when a new one is taken.
     return await this.#history.lend(this.#parts.context.self.hostId, [name], async () => {
       const before = await this.#primary.take('before-rollback');
       await this.#replaceLive(this.subvolumes.filesOf(name));

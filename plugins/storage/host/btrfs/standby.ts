@@ -17,11 +17,12 @@ import {
   type SnapshotOffer,
   withTimeouts,
 } from '../wire.ts';
-import { isSubvolume, syncFileSystem } from './commands.ts';
+import { isSubvolume } from './commands.ts';
 import type { History } from './history.ts';
 import { parseSnapshot, type Snapshot } from './snapshots.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { ReceiveError, receiveSnapshot } from './transfer.ts';
+import { FollowingController } from '../../../../daemon/base/following-controller.ts';
 
 /** The maximum number of snapshot names in a request, which must fit in one message. */
 const offeredMax = 100;
@@ -49,23 +50,25 @@ export class SnapshotStandby {
     let isNewest: boolean;
     do isNewest = await this.#pullNext(active, kind, signal);
     while (!isNewest && kind !== 'routine');
-    // Skip deleting expired snapshots after the final transfer of a move, so that the service's start on this host is
-    // not delayed.
-    if (kind !== 'final') await this.#history.prune();
   }
 
   /** Receives one snapshot, and returns whether the primary had no newer one. */
   async #pullNext(active: Active, kind: PullKind, signal: AbortSignal): Promise<boolean> {
-    const { status, ports, context } = this.#parts;
+    const { status, streams, context } = this.#parts;
     const { id, role, epoch, version } = status.state;
     const have = role === 'copy' && epoch === active.epoch ? version : 0;
     const isLast = kind !== 'routine';
     const request = { id, epoch: active.epoch, isSnapshot: true, isLast, have, args: [] };
-    const stream = withTimeouts(context.timers, await ports.open(active.host, signal), signal);
+    const opened = await streams.open(active.host, signal);
+    const transfer = new FollowingController(signal);
+    const stream = withTimeouts(context.timers, opened, transfer.signal);
+    const end = { isReusable: false };
     try {
       const messages = stream.messages[Symbol.asyncIterator]();
       this.isWaiting = !isLast;
-      await stream.send(jsonPart({ v: 1, ...request, snapshots: this.#parents() }));
+      await stream.send(
+        jsonPart({ v: 1, ...request, snapshots: this.#parents(), isReusable: true }),
+      );
       const offer = await readOffer(messages);
       this.isWaiting = false;
       const offeredMs = this.#nowMs();
@@ -77,7 +80,7 @@ export class SnapshotStandby {
       if (snapshot?.epoch !== active.epoch)
         throw copyFailed('the primary offered an invalid snapshot');
       const isNew = !this.#history.all.some(({ name }) => name === offer.name);
-      if (isNew) await this.#receive(offer, this.#chunks(messages, offer), signal);
+      if (isNew) await this.#receive(offer, this.#chunks(messages, offer, end), signal);
       await this.#adopt(snapshot, isNew);
       if (offer.ageMs === null) return false;
       // Nothing is written during the final transfer, so the replica is current however long it took.
@@ -86,7 +89,9 @@ export class SnapshotStandby {
     } finally {
       this.isWaiting = false;
       status.progress = null;
-      stream.abort('the transfer finished');
+      transfer.detach();
+      if (end.isReusable && !signal.aborted) streams.keep(active.host, opened);
+      else stream.abort('the transfer finished');
     }
   }
 
@@ -101,16 +106,18 @@ export class SnapshotStandby {
     chunks: AsyncIterable<Uint8Array>,
     stop: AbortSignal,
   ): Promise<void> {
-    const { status, pipes, context } = this.#parts;
+    const { status, pipes, flushes, context } = this.#parts;
+    const { pool, directory } = this.#subvolumes;
     if (parent === null) await this.#subvolumes.reserve(status.newestBytes);
     const into = await this.#subvolumes.begin(name);
     try {
-      await whileSpaceLasts(context.timers, into, stop, (signal) =>
-        receiveSnapshot({ into, pipes, signal }, chunks),
-      );
-      if (!(await isSubvolume(`${into}/files`)))
-        throw copyFailed('the data received from the primary contained no snapshot');
-      await syncFileSystem(into);
+      await flushes.after(pool?.mountPoint ?? directory, async () => {
+        await whileSpaceLasts(context.timers, into, stop, (signal) =>
+          receiveSnapshot({ into, pipes, signal }, chunks),
+        );
+        if (!(await isSubvolume(`${into}/files`)))
+          throw copyFailed('the data received from the primary contained no snapshot');
+      });
       this.#failedParents.clear();
     } catch (error) {
       const isParentSuspect = error instanceof ReceiveError && !error.message.includes('No space');
@@ -148,14 +155,17 @@ export class SnapshotStandby {
   async *#chunks(
     messages: AsyncIterator<Uint8Array>,
     { parent }: SnapshotOffer,
+    end: { isReusable: boolean },
   ): AsyncIterable<Uint8Array> {
     const { status } = this.#parts;
     const startedMs = this.#nowMs();
     for (let bytes = 0; ;) {
       const part = await nextPart(messages);
       if (part.kind === 'json') {
-        if (readEnd(part.value)?.exit === 0) return;
-        throw toCopyError(part.value);
+        const last = readEnd(part.value);
+        if (last?.exit !== 0) throw toCopyError(part.value);
+        end.isReusable = last.isReusable === true;
+        return;
       }
       bytes += part.bytes.length;
       if (this.#nowMs() - startedMs > progressAfterMs) {

@@ -138,6 +138,7 @@ export class Subvolumes {
 
   /** Mounts `live` at the path. Any files under the mount point are first quarantined as `name`. */
   async mount(name: string): Promise<void> {
+    if ((await orNull(this.#isMounted())) === true) return;
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     if (await this.#isMounted()) return;
     await this.unmount();
@@ -215,6 +216,10 @@ export class Subvolumes {
     return (await readdir(this.#snapshots)).flatMap((name) => parseSnapshot(name) ?? []);
   }
 
+  directoryOf(name: string): string {
+    return join(this.#snapshots, name);
+  }
+
   filesOf(name: string): string {
     return join(this.#snapshots, name, 'files');
   }
@@ -261,10 +266,7 @@ export class Subvolumes {
   }
 
   async remove(names: readonly string[]): Promise<void> {
-    await deleteSubvolumes(names.map((name) => this.filesOf(name)));
-    for (const directory of names.map((name) => join(this.#snapshots, name)))
-      if ((await orNull(rmdir(directory), ['ENOENT', 'ENOTEMPTY', 'ENOTDIR'])) === null)
-        await rm(directory, { recursive: true, force: true });
+    await deleteSnapshots(names.map((name) => this.directoryOf(name)));
   }
 
   /**
@@ -300,6 +302,16 @@ export class Subvolumes {
   #partial(name: string): string {
     return join(this.#snapshots, `${name}${partialSuffix}`);
   }
+}
+
+/** Deletes snapshots with one command, given their directories. They may belong to different storages. */
+export async function deleteSnapshots(directories: readonly string[]): Promise<void> {
+  await deleteSubvolumes(directories.map((directory) => join(directory, 'files')));
+  const removals = directories.map(async (directory) => {
+    if ((await orNull(rmdir(directory), ['ENOENT', 'ENOTEMPTY', 'ENOTDIR'])) === null)
+      await rm(directory, { recursive: true, force: true });
+  });
+  await Promise.all(removals);
 }
 
 function linkOf(path: string): string {

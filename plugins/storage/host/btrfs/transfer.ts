@@ -19,7 +19,7 @@ const messageBytes = 60 << 10;
 export class ReceiveError extends Error {}
 
 /**
- * Sends a snapshot, or its difference from `parent`.
+ * Sends a snapshot, or its difference from `parent`. Returns the message if the stream fit in one, and otherwise null.
  *
  * On Linux 7.3, two simultaneous sends of one snapshot can silently put zeros into each other's streams. A file lock
  * prevents that, and also covers a send that was aborted but has not exited yet.
@@ -27,28 +27,30 @@ export class ReceiveError extends Error {}
 export async function sendSnapshot(
   { files, parent, pipes }: { files: string; parent: string | null; pipes: Pipes },
   stream: StorageStream,
-): Promise<void> {
-  await using pipe = await pipes.open('read');
+): Promise<Uint8Array | null> {
+  await using pipe = await pipes.open('read', stream.ended);
   const base = parent === null ? [] : ['-p', parent];
   const sending = run(['btrfs', 'send', '-q', ...base, '-f', pipe.path, files], {
     lock: dirname(files),
-    signal: AbortSignal.any([stream.ended, pipe.closed]),
+    signal: pipe.closed,
     timeoutMs: noTimeoutMs,
   });
-  const forward = async (): Promise<void> => {
+  const forward = async (): Promise<Uint8Array | null> => {
     let chunks: Buffer[] = [];
-    let bytes = 0;
+    let [bytes, isWhole] = [0, true];
     for await (const chunk of pipe.socket as AsyncIterable<Buffer>) {
       chunks.push(chunk);
       bytes += chunk.length;
       if (bytes < messageBytes) continue;
       await stream.send(bytesPart(...chunks));
       chunks = [];
-      bytes = 0;
+      [bytes, isWhole] = [0, false];
     }
-    await stream.send(bytesPart(...chunks));
+    const last = bytesPart(...chunks);
+    await stream.send(last);
+    return isWhole ? last : null;
   };
-  await Promise.all([sending, forward()]);
+  return (await Promise.all([sending, forward()]))[1];
 }
 
 /** Receives one snapshot into the directory `into`, to which `btrfs receive` is confined. */
@@ -56,9 +58,9 @@ export async function receiveSnapshot(
   { into, pipes, signal }: { into: string; pipes: Pipes; signal: AbortSignal },
   chunks: AsyncIterable<Uint8Array>,
 ): Promise<void> {
-  await using pipe = await pipes.open('write');
+  await using pipe = await pipes.open('write', signal);
   const receiving = run(['btrfs', 'receive', '-e', '--chroot', '-f', pipe.path, into], {
-    signal: AbortSignal.any([signal, pipe.closed]),
+    signal: pipe.closed,
     timeoutMs: noTimeoutMs,
   }).catch((error: unknown) => {
     signal.throwIfAborted();
