@@ -22,7 +22,9 @@ const virtualInterface =
  * state change.
  */
 const cacheMs = 500;
-let cached: { readonly list: readonly LocalAddress[]; readonly atMs: number } | null = null;
+/** Reading takes longer with each container's interface, and is then limited to this share of time. */
+const [readShare, cacheMsMax] = [0.001, 5_000];
+let cached: { readonly list: readonly LocalAddress[]; readonly untilMs: number } | null = null;
 
 let floating: readonly string[] = [];
 
@@ -33,12 +35,15 @@ export function setFloatingAddresses(addresses: readonly string[]): void {
 
 /**
  * Returns the usable addresses, sorted with IPv4 first. Loopback, link-local and container networks are excluded. The
- * result may be up to half a second old.
+ * result may be up to `cacheMsMax` old.
  */
 export function localAddresses(): readonly LocalAddress[] {
   const nowMs = performance.now();
-  if (cached === null || nowMs - cached.atMs >= cacheMs)
-    cached = { list: readAddresses(), atMs: nowMs };
+  if (cached === null || nowMs >= cached.untilMs) {
+    const list = readAddresses();
+    const restMs = Math.min(cacheMsMax, (performance.now() - nowMs) / readShare);
+    cached = { list, untilMs: nowMs + Math.max(cacheMs, restMs) };
+  }
   return cached.list;
 }
 

@@ -8,6 +8,8 @@ import { roundedSeconds } from '../base/format-time.ts';
 import { refuseRemoved } from '../member/self.ts';
 
 const recheckIntervalMs = 250;
+/** The share of time that checks may take when changes follow each other closely. */
+const checkShare = 0.1;
 
 type Timeout = ErrorDetails & { readonly what: string; readonly todo: string };
 
@@ -53,7 +55,14 @@ export function waitAtMost<T>(
   const beganMs = clock.monotonicMs();
   return new Promise((resolve, reject) => {
     let timer = clock.setTimer(0, poll);
-    const unsubscribe = node.onChange(() => everyMs ?? poll());
+    let restUntilMs = 0;
+    const unsubscribe = node.onChange(() => {
+      if (everyMs !== undefined) return;
+      const restMs = restUntilMs - clock.monotonicMs();
+      if (restMs <= 0) return poll();
+      timer.cancel();
+      timer = clock.setTimer(restMs, poll);
+    });
     const finish = (act: () => void) => {
       timer.cancel();
       unsubscribe();
@@ -66,7 +75,10 @@ export function waitAtMost<T>(
     function poll(): void {
       try {
         refuseRemoved(node);
+        const startedMs = clock.monotonicMs();
         const found = check();
+        restUntilMs =
+          startedMs + Math.min(recheckIntervalMs, (clock.monotonicMs() - startedMs) / checkShare);
         if (found !== null) return finish(() => resolve(found));
         const waitedMs = clock.monotonicMs() - beganMs;
         const leftMs = (typeof limitMs === 'number' ? limitMs : limitMs(waitedMs)) - waitedMs;

@@ -436,11 +436,12 @@ export class Rollouts {
 
   #ownSlots({ committed, nowMs }: RolloutInput): ReadonlyMap<string, OwnSlot> {
     const goals = this.goals(committed);
+    const held = this.#options.leases.held();
     const own = new Map<string, Omit<OwnSlot, 'isWatched'>>();
     const serving: ServingSlot[] = [];
     for (const instance of this.#ownInstances()) {
       const goal = goals.of(instance.serviceId);
-      if (goal === null || !goalUsesSteps(goal) || !this.#isHere(goal, committed)) continue;
+      if (goal === null || !goalUsesSteps(goal) || !this.#isHere(goal, committed, held)) continue;
       const key = slotKey(instance.serviceId, instance.slot);
       const { isDue, hasRefused } = stateOf(instance, goal);
       const { revision } = goal.wanted;
@@ -470,9 +471,13 @@ export class Rollouts {
    * Whether the service is active on this host. A standby container handles no traffic, and is updated after the lease
    * holder's container.
    */
-  #isHere({ wanted }: Goal, { inputs }: CommittedPlan): boolean {
+  #isHere(
+    { wanted }: Goal,
+    { inputs }: CommittedPlan,
+    held: ReadonlyMap<string, unknown>,
+  ): boolean {
     const lease = leaseNameOfService(wanted.service.id, inputs);
-    return lease === null || this.#options.leases.held().has(lease);
+    return lease === null || held.has(lease);
   }
 
   /** Whether a host has been permitted to replace this instance, or last reported that it was replacing it. */

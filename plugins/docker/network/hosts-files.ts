@@ -14,6 +14,7 @@ import { readText } from '../../../daemon/system/atomic-file.ts';
 import type { ServiceRoute } from '../../routes-api.ts';
 import { joinedIn, hasOwnAddress } from '../../../crdt/containers/shared-namespaces.ts';
 import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 /** How long a cached file is trusted. External changes are repaired after this time. */
 const trustMs = 30_000;
@@ -26,11 +27,23 @@ type OwnNames = Pick<OwnHosts, 'hostname' | 'address'> &
   Partial<OwnHosts> &
   Pick<DesiredInstance, 'networkNames'> & { peers?: ReadonlyMap<string, string> | undefined };
 
+interface KnownFile {
+  readonly text: string;
+  readonly atMs: number;
+  /** What the text was rendered from. Every file lists all services, so rendering all of them takes quadratic time. */
+  inputs?: { readonly key: string; readonly shared: string };
+}
+
+const sharedInputsOf = memoized(({ routes, virtualAddress, names, siteNames }: DesiredView) => {
+  const services = routes.map(({ name, service, address }) => [name, service, address]);
+  return JSON.stringify([services, virtualAddress, names, siteNames]);
+});
+
 export class HostsFiles {
   readonly dir: string;
   readonly #clock: PluginContext['clock'];
   /** Caches each file's last known content and when it was checked, so that most reconciles read no files. */
-  readonly #known = new Map<string, { text: string; atMs: number }>();
+  readonly #known = new Map<string, KnownFile>();
 
   constructor({ stateDir, clock }: Pick<PluginContext, 'stateDir' | 'clock'>) {
     this.#clock = clock;
@@ -71,7 +84,13 @@ export class HostsFiles {
       ([name, target]) => [name, hasRules || !Array.isArray(target) ? target : []] as const,
     );
     const names = of === undefined ? {} : { networkNames: Object.fromEntries(usable), peers };
-    await this.write(instance, hostsText(view, { ...own, ...names }));
+    const key = JSON.stringify([own, usable, of === undefined, [...(peers ?? [])]]);
+    const shared = sharedInputsOf(view);
+    const last = this.#known.get(instance);
+    const isSame = last?.inputs?.key === key && last.inputs.shared === shared;
+    await this.write(instance, isSame ? last.text : hostsText(view, { ...own, ...names }));
+    const now = this.#known.get(instance);
+    if (now !== undefined) now.inputs = { key, shared };
   }
 
   /** Writes the file if its content differs, and returns whether it did. */
@@ -90,7 +109,8 @@ export class HostsFiles {
       await file.write(bytes, 0, bytes.length, 0);
       await file.truncate(bytes.length);
       await file.chmod(0o644);
-      await file.sync();
+      // Each deployment changes every file. After a power failure, the first reconcile repairs those that are outdated.
+      if (before === null) await file.sync();
     }
     this.#known.set(instance, { text, atMs: this.#clock.monotonicMs() });
     return before !== text;
