@@ -49,7 +49,7 @@ import { storageThroughputFamily } from './storage-throughput.ts';
 import { gitHistory } from './git-history.ts';
 import { gitBenches } from './git.ts';
 import { adoptBenches } from './adopt.ts';
-import { manyProjectsBenches } from './many-projects.ts';
+import { manyProjectsBenches, hundredProjectsBench } from './many-projects.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -70,6 +70,7 @@ const families: readonly BenchGroup[] = [
   storageThroughputFamily,
   storageReleasesFamily,
   manyProjectsBenches,
+  hundredProjectsBench,
   storageLargeFamily,
   logBenches,
   backupBenches,

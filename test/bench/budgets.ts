@@ -431,6 +431,18 @@ export const budgets: readonly Budget[] = [
     budget: '1.2 times',
   },
   {
+    id: 'projects-failover',
+    what: '30 projects on three hosts: from a power cut until all ten projects of that host run again',
+    unit: 's',
+    budget: '4.1 s',
+  },
+  {
+    id: 'projects-100',
+    what: '100 projects on three hosts: all CPU of a host, per project',
+    unit: '% of a core',
+    budget: 'that of 30 projects',
+  },
+  {
     id: 'site-failover',
     what: 'from cutting off the site of a database until its domain answers again',
     unit: 's',

@@ -9,17 +9,21 @@ import {
   machineCpuSeconds,
   prepareHosts,
   stopWrites,
+  failOver,
   type Cost,
 } from './small-projects.ts';
 import { lastRelease } from './storage-releases.ts';
+import { untilRunning } from './engine-api.ts';
 
 const projects = 30;
 const roundMs = 30_000;
+const hosts = { hosts: 3, engines: true, ownBundles: false, roles: ['main'] };
 
 interface Results {
   readonly writing: readonly Cost[];
   readonly idle: readonly Cost[];
   readonly deploymentSeconds: readonly number[];
+  readonly failoverSeconds: number;
 }
 
 const rows: Readonly<
@@ -34,6 +38,7 @@ const rows: Readonly<
     ({ writing }) => writing.map(({ anonymousMegabytes }) => anonymousMegabytes),
   ],
   'projects-deployment': [1.2, ({ deploymentSeconds }) => slowdownOf(deploymentSeconds)],
+  'projects-failover': [4.1, ({ failoverSeconds }) => [failoverSeconds]],
 };
 
 export const manyProjectsBenches: BenchGroup = {
@@ -53,6 +58,38 @@ export const manyProjectsBenches: BenchGroup = {
   },
 };
 
+export const hundredProjectsBench: BenchGroup = {
+  ids: ['projects-100'],
+  async run(context) {
+    const baseline = await baselineOf(context);
+    const cluster = await BundleCluster.make(context, hosts);
+    let deployed = 0;
+    const costWith = async (count: number): Promise<number> => {
+      while (deployed < count) await deployProject(cluster, ++deployed, []);
+      await untilRunning(cluster.bed.hosts, '-writer-', count, 600_000);
+      await measureFor(roundMs);
+      const cost = await costOf(cluster, roundMs, baseline);
+      context.say(`${count} projects: ${JSON.stringify(cost)}`);
+      return cost.allCpu / count;
+    };
+    try {
+      await prepareHosts(cluster);
+      const [few, many] = [await costWith(projects), await costWith(100)];
+      const peers = { '30 projects': figureOf([few]) };
+      context.report('projects-100', { ours: figureOf([many]), peers, ok: many <= few });
+    } finally {
+      await cluster.destroy();
+    }
+  },
+};
+
+async function baselineOf(context: BenchContext): Promise<number> {
+  await context.bundle();
+  const idleFrom = machineCpuSeconds();
+  await measureFor(10_000);
+  return (machineCpuSeconds() - idleFrom) / 10;
+}
+
 /** Compares the last three deployments with the three after the first, which also copies the image and creates the pools. */
 function slowdownOf(seconds: readonly number[]): readonly number[] {
   const early = figureOf(seconds.slice(1, 4)).median ?? Number.NaN;
@@ -64,12 +101,8 @@ async function measure(
   context: BenchContext,
   release: { readonly command?: string },
 ): Promise<Results> {
-  await context.bundle();
-  const idleFrom = machineCpuSeconds();
-  await measureFor(10_000);
-  const baseline = (machineCpuSeconds() - idleFrom) / 10;
-  const options = { hosts: 3, engines: true, ownBundles: false, roles: ['main'], ...release };
-  const cluster = await BundleCluster.make(context, options);
+  const baseline = await baselineOf(context);
+  const cluster = await BundleCluster.make(context, { ...hosts, ...release });
   const costs = async (): Promise<readonly Cost[]> => {
     await measureFor(roundMs / 2);
     const samples: Cost[] = [];
@@ -84,7 +117,9 @@ async function measure(
       deploymentSeconds.push(await deployProject(cluster, number));
     const writing = await costs();
     await stopWrites(cluster);
-    return { deploymentSeconds, writing, idle: await costs() };
+    const idle = await costs();
+    context.say(`deployments: ${deploymentSeconds.map((one) => one.toFixed(1)).join(' ')}`);
+    return { deploymentSeconds, writing, idle, failoverSeconds: await failOver(cluster, projects) };
   } finally {
     await cluster.destroy();
   }

@@ -24,8 +24,12 @@ export async function prepareHosts(cluster: BundleCluster): Promise<void> {
   await makeImage(cluster.bed.host(0), image);
 }
 
-/** Returns the seconds until the project runs. */
-export async function deployProject(cluster: BundleCluster, number: number): Promise<number> {
+/** Returns the seconds that the command takes, which by default waits until the project runs. */
+export async function deployProject(
+  cluster: BundleCluster,
+  number: number,
+  flags = ['--wait', '--watch', '0s'],
+): Promise<number> {
   const common = { image, restart: 'always', stop_grace_period: '1s' };
   const services = {
     web: { ...common, command: ['httpd', '-f', '-h', '/etc'], ports: [`${9_000 + number}:80`] },
@@ -34,7 +38,7 @@ export async function deployProject(cluster: BundleCluster, number: number): Pro
   const file = `/root/p${number}/compose.yaml`;
   cluster.bed.host(0).writeFile(file, JSON.stringify({ services, volumes: { data: null } }));
   const startedMs = performance.now();
-  await cluster.json(0, ['apply', '-f', file, '--wait', '--watch', '0s'], 120_000);
+  await cluster.json(0, ['apply', '-f', file, ...flags], 120_000);
   return (performance.now() - startedMs) / 1_000;
 }
 
@@ -43,6 +47,18 @@ export async function stopWrites({ bed }: BundleCluster): Promise<void> {
     await host.mustExec(
       'for d in /srv/trellis/*/volumes/data; do [ ! -d $d ] || touch $d/rest; done',
     );
+}
+
+/** Lets the projects write again, and returns the seconds from a power cut of one host until they all run on the others. */
+export async function failOver({ bed }: BundleCluster, projects: number): Promise<number> {
+  for (const host of bed.hosts) await host.mustExec('rm -f /srv/trellis/*/volumes/data/rest');
+  await measureFor(15_000);
+  const cutMs = performance.now();
+  const cut = bed.host(2).powerCut();
+  await untilRunning(bed.hosts.slice(0, 2), '-writer-', projects, 120_000);
+  const seconds = (performance.now() - cutMs) / 1_000;
+  await cut;
+  return seconds;
 }
 
 export function machineCpuSeconds(): number {
