@@ -1,6 +1,6 @@
 /** Tracks this host's snapshots of one storage, and deletes them when they expire. */
 import type { HostId } from '../../../../crdt/ids.ts';
-import type { StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
+import { rowIn, type StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
 import type { StorageParts } from '../replicator.ts';
 import { diskSpaceAt } from '../../../../daemon/system/disk-usage.ts';
 import {
@@ -78,6 +78,7 @@ export class History {
 
   add(snapshot: Snapshot): void {
     this.#mayHaveExpired = true;
+    this.#noteReports();
     this.#all = sortSnapshots([...this.#all, snapshot], this.#parts.status.desired.id);
   }
 
@@ -102,12 +103,9 @@ export class History {
   }
 
   reasons(): ReadonlyMap<string, KeepReason> {
-    const { status, ports, context } = this.#parts;
+    const { status, context } = this.#parts;
     const { id, hosts = [], retention = {} } = status.desired;
-    for (const { host, fact } of ports.facts()) {
-      const row = fact.storage.find((one) => one.id === id);
-      if (row !== undefined) this.#reported.set(host, row);
-    }
+    this.#noteReports();
     const others = hosts.filter((host) => host !== context.self.hostId);
     const rows = others.map((host) => this.#reported.get(host));
     if (!rows.includes(undefined)) this.#inherited = [];
@@ -173,6 +171,14 @@ export class History {
       for (const name of names) this.#deferred.delete(name);
     } catch (error) {
       this.#parts.context.log.warn('storage.snapshot-not-deleted', { reason: reasonOf(error) });
+    }
+  }
+
+  #noteReports(): void {
+    const { status, ports } = this.#parts;
+    for (const { host, fact } of ports.facts()) {
+      const row = rowIn(fact, status.desired.id);
+      if (row !== undefined) this.#reported.set(host, row);
     }
   }
 
