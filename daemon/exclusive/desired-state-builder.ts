@@ -179,12 +179,16 @@ export class DesiredStateBuilder {
 
   #standbyInput(outlooks = evaluateLeases(this.#input())): StandbyInput {
     const { node } = this.#parts.member;
+    // The guard knows of a new holder before that host has published its status.
+    const granted = (this.#parts.link.status()?.leases ?? []).flatMap(({ name, holder }) =>
+      holder !== null && holder.remainMs > 0 ? [[name, holder.owner] as const] : [],
+    );
     return {
       nowMs: this.#parts.clock.monotonicMs(),
       deferredToOthers: this.#deferredToOthers(outlooks),
       self: node.self.host,
       subjects: outlooks.map(({ subject }) => subject),
-      holders: holdersOf(leaseFactsOf(node)),
+      holders: new Map<LeaseName, { host: HostId }>([...granted, ...holdersOf(leaseFactsOf(node))]),
       rival: rivalsOf(node),
     };
   }

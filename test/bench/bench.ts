@@ -1,5 +1,5 @@
 /**
- * `npm run bench [-- --only ID,… --json FILE --quick --cuts N --lease-cuts N]` measures every performance budget of the
+ * `npm run bench [-- --only ID,… --json FILE --quick --cuts N --lease-cuts N --last-release]` measures every performance budget of the
  * project, and comparable products in the same run.
  *
  * It prints a table, with notes on anything that disturbed the measurements. With --json, it writes `{ machine, commit,
@@ -28,7 +28,7 @@ import { emptyFigure, type Figure, type Row } from './row.ts';
 import { simulationFamily } from './simulation.ts';
 import { siteFamily } from './sites.ts';
 import { storageDatabaseFamily } from './storage-database.ts';
-import { storageReleasesFamily } from './storage-releases.ts';
+import { storageReleasesFamily, lastRelease } from './storage-releases.ts';
 import { storageLargeFamily } from './storage-large.ts';
 import { formatTable } from './table.ts';
 import { upgradeBenches } from './upgrade.ts';
@@ -91,7 +91,8 @@ const families: readonly BenchGroup[] = [
   webPageFamily,
 ];
 
-const usage = 'npm run bench [-- --only ID,… --json FILE --quick --cuts N --lease-cuts N]';
+const usage =
+  'npm run bench [-- --only ID,… --json FILE --quick --cuts N --lease-cuts N --last-release]';
 
 async function main(): Promise<number> {
   const { values } = parseArgs({
@@ -101,6 +102,7 @@ async function main(): Promise<number> {
       quick: { type: 'boolean' },
       cuts: { type: 'string' },
       'lease-cuts': { type: 'string' },
+      'last-release': { type: 'boolean' },
       help: { type: 'boolean' },
     },
   });
@@ -124,6 +126,7 @@ async function main(): Promise<number> {
     cuts: parseCutCount(values.cuts),
     leaseCuts: parseCutCount(values['lease-cuts']),
   });
+  if (values['last-release'] === true) context.command = (await lastRelease(context)).command;
   const report = await measure(context);
   process.stdout.write(formatTable(report));
   if (values.json !== undefined)

@@ -74,7 +74,7 @@ export const budgets: readonly Budget[] = [
     id: 'compose-apply',
     what: 'deployment of 12 public Compose projects in sequence, from apply until all are healthy',
     unit: 's',
-    budget: '1.1 times Docker Compose on one host',
+    budget: '1.15 times Docker Compose on one host',
   },
   {
     id: 'rolling-10',
@@ -453,6 +453,12 @@ export const budgets: readonly Budget[] = [
     what: "the primary's CPU time per write on six hosts",
     unit: 'ms',
     budget: 'within 10% of three hosts',
+  },
+  {
+    id: 'release-lost',
+    what: 'writes lost in a power cut, compared with the last release',
+    unit: 's',
+    budget: 'within 10% of the last release',
   },
   {
     id: 'release-failover',

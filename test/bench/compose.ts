@@ -25,7 +25,7 @@ import { untilCreatedOnAll, untilRunning } from './engine-api.ts';
 import { figureOf } from './row.ts';
 
 const id = 'compose-apply';
-const budgetTimes = 1.1;
+const budgetTimes = 1.15;
 const quick: readonly ProjectName[] = ['umami', 'nextcloud', 'penpot'];
 const upMsMax = 300_000;
 

@@ -84,6 +84,9 @@ export class BenchContext {
     return this.#dir;
   }
 
+  /** The `trellis` command of another release, which every cluster then runs. */
+  command: string | undefined;
+
   /** Returns the archive of the release bundle, which is built on first use. */
   bundle(): Promise<string> {
     this.#archive ??= (async () => {

@@ -65,9 +65,10 @@ export class BundleCluster extends TestCluster {
   }
 
   async install(host: LocalHost): Promise<void> {
-    const command = this.#options.ownBundles
-      ? await this.#unpackInside(host)
-      : (this.#options.command ?? (await this.#context.sharedBundle()));
+    const command =
+      this.#options.command ??
+      this.#context.command ??
+      (await (this.#options.ownBundles ? this.#unpackInside(host) : this.#context.sharedBundle()));
     await host.mustExec(`mkdir -p /usr/local/bin && ln -sf ${command} /usr/local/bin/trellis`);
     // Like the installer, check that the bundle runs, which also warms the compile cache.
     await host.mustExec('trellis --version && trellis daemon --version', { timeoutMs: 60_000 });

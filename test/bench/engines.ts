@@ -136,8 +136,8 @@ const overlayRoundsMax = 2;
 
 async function againstPeers(context: BenchContext, cluster: BundleCluster): Promise<void> {
   // A deployment saturates the machine, so a high load average is no reason to repeat it.
-  if (context.wants('apply-30') || context.wants('apply-30-cpu'))
-    context.report('apply-30', await apply(context, cluster));
+  if (context.wants('apply-30-cpu')) context.report('apply-30-cpu', await applyCpu(cluster));
+  if (context.wants('apply-30')) context.report('apply-30', await apply(context, cluster));
   const exclusive = await exclusiveRows(context, cluster);
   const isShared = context.wants('failover-shared');
   if (exclusive === null && !isShared) return;
@@ -215,7 +215,6 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
     engines: [] as number[],
     nomad: [] as number[],
   };
-  const cpu: Omit<CpuSeconds, 'processes'>[] = [];
   const swarm = await Swarm.form(cluster.bed.hosts);
   await swarm.createOverlay(overlay);
   const nomad = await Nomad.form(cluster.bed.hosts);
@@ -223,7 +222,6 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
   for (let round = 0; round < rounds; round++) {
     const ours = await ourApply(cluster, `r${round}b`);
     seconds.ours.push(ours.seconds);
-    cpu.push(ours.cpu);
     seconds.engines.push(await startByEngines(cluster.bed.hosts, serviceCount));
     seconds.plain.push((await swarm.apply(`s${round}b`, serviceCount)) / 1_000);
     await swarm.removeAll();
@@ -241,10 +239,15 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
   }
   await swarm.dissolve();
   await nomad.dissolve();
+  return evaluateApply(seconds);
+}
+
+async function applyCpu(cluster: BundleCluster): Promise<Measured> {
+  const cpu: Omit<CpuSeconds, 'processes'>[] = [];
+  for (let round = 0; round < 3; round++) cpu.push((await ourApply(cluster, `c${round}b`)).cpu);
   const share = figureOf(cpu.map(({ own, docker }) => (100 * own) / docker));
   const note = cpu.map(({ own, docker }) => `${own.toFixed(1)} s beside ${docker.toFixed(1)} s`);
-  context.report('apply-30-cpu', { ours: share, ok: isWithin(share, 35), note: note.join(', ') });
-  return evaluateApply(seconds);
+  return { ours: share, ok: isWithin(share, 35), note: note.join(', ') };
 }
 
 function evaluateApply(

@@ -19,6 +19,7 @@ const measurements: Readonly<Record<string, (database: Database) => Promise<numb
   'release-move': ({ cluster, server }) => move(cluster, server),
   'release-failover': async ({ cluster, server }) =>
     (await powerCut(cluster, server, 10_000)).outage,
+  'release-lost': async ({ cluster, server }) => (await powerCut(cluster, server, 5_000)).lost,
 };
 
 export const storageReleasesFamily: BenchGroup = {

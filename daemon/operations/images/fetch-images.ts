@@ -26,6 +26,8 @@ export interface ImportedImages {
   readonly file: DesiredFile;
 }
 
+const pushesMax = 4;
+
 /**
  * Pushes this host's images to the cluster and fetches the rest. An image that cannot be fetched now is left for the
  * hosts that run it to pull, and an existing version in the cluster or on this host is kept. Throws CONFLICT if no host
@@ -42,10 +44,17 @@ export async function importImages(
   tryDocument(context, edit);
   const node = nodeOf(context);
   const rows: ImageRow[] = [];
-  for (const image of here)
-    rows.push(
-      uploads.find(({ reference }) => reference === image) ?? (await pushImage(context, image)),
-    );
+  for (let at = 0; at < here.length; at += pushesMax) {
+    const pushes = here
+      .slice(at, at + pushesMax)
+      .map(
+        async (image) =>
+          uploads.find((one) => one.reference === image) ?? (await pushImage(context, image)),
+      );
+    // No push may outlast a failed command.
+    await Promise.allSettled(pushes);
+    rows.push(...(await Promise.all(pushes)));
+  }
   const versions = new Map<string, string>();
   for (const image of [...due, ...far]) {
     const users = file.services.filter((service) => service.image === image);
