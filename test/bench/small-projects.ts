@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { makeImage } from '../testbed/image.ts';
 import { cpuSecondsOf } from './cpu-time.ts';
 import { processUsage, type BundleCluster } from './daemons.ts';
+import { untilRunning } from './engine-api.ts';
 import { measureFor } from '../await.ts';
 
 const image = 'demo/small:1';

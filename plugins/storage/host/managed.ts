@@ -13,9 +13,8 @@ import type {
 import { replicatedName } from '../../../crdt/storage-path.ts';
 import type { DesiredInstance, DesiredStorage, PluginContext } from '../../api.ts';
 import { withView, type StorageView } from './backup-view.ts';
-import { ImageRecord, type PlannedImages } from './btrfs/images.ts';
+import { ImageRecord, hasUpdateSnapshot, type PlannedImages } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
-import { snapshotId } from './btrfs/snapshots.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { CopyError, notActive } from './copy-error.ts';
 import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
@@ -48,9 +47,6 @@ export interface ManagedOptions extends HostParts {
   /** The stopped manager of the same storage under its previous path or driver, if any. */
   readonly former: ManagedStorage | null;
 }
-
-/** The minimum time between two snapshots for the same rollout, which may wait for a maintenance window. */
-const updateSnapshotGapMs = 3_600_000;
 
 export class ManagedStorage {
   readonly verifier: Verifier;
@@ -302,16 +298,15 @@ export class ManagedStorage {
   async beforeUpdate(instances: readonly DesiredInstance[], planned: PlannedImages): Promise<void> {
     if (this.snapshots === undefined) return;
     const isUpdate = await this.#images.update(this.desired.path, instances, planned);
-    const { label, earlierSnapshot = '' } = planned;
-    // Later steps of a rollout, and its rollback, would otherwise displace the snapshot from before its first step.
-    const recentMs = this.#parts.context.clock.wallMs() - updateSnapshotGapMs;
-    const isTaken =
-      label !== '' &&
-      this.snapshots.beforeUpdates.some(
-        (one) => one.label === label && one.atMs > recentMs && snapshotId(one) > earlierSnapshot,
-      );
+    const isTaken = hasUpdateSnapshot(
+      this.snapshots.beforeUpdates,
+      planned,
+      this.#context.clock.wallMs(),
+    );
     if (isUpdate && !isTaken && planned.isRollback !== true && this.desired.epoch !== null)
-      await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update', label));
+      await this.withSnapshots('primary', (snapshots) =>
+        snapshots.take('before-update', planned.label),
+      );
   }
 
   async withView<T>(work: (view: StorageView) => Promise<T>): Promise<T> {

@@ -23,7 +23,6 @@ import type { Snapshot } from './btrfs/snapshots.ts';
 import { SnapshotSupport } from './btrfs/support.ts';
 import { failureOf, partsOf, StoragePaths } from './storage-paths.ts';
 import { copyRequestHandler } from './copy-requests.ts';
-import { ReplicationScheduler } from './replication-scheduler.ts';
 import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 import { Layout } from './layout.ts';
 import { ManagedStorage } from './managed.ts';
@@ -47,8 +46,8 @@ import { rsyncFault } from './programs.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
 import { Pipes } from './btrfs/pipes.ts';
 import { Streams } from './btrfs/streams.ts';
-import { Pruner } from './btrfs/pruner.ts';
 import { Flushes } from './btrfs/flushes.ts';
+import { Rounds } from './rounds.ts';
 
 /**
  * How long a reconcile waits for one storage. A longer operation, such as copying files into a btrfs subvolume,
@@ -93,7 +92,7 @@ class Storage implements RunningStorage {
   readonly #support: SnapshotSupport;
   readonly #paths: StoragePaths;
   #rsyncFault: ItemFailure | null = null;
-  readonly #scheduler: ReplicationScheduler;
+  readonly #rounds: Rounds;
   readonly #managed = new Map<string, ManagedStorage>();
   #desired: ReadonlyMap<string, DesiredStorage> = new Map();
   /** The storage that the last reconcile failed to open, with the reason. */
@@ -106,14 +105,11 @@ class Storage implements RunningStorage {
   #isReconciling = true;
   /** The wall-clock time at which each storage's services stopped, until it is used again. */
   readonly #endedMs = new Map<string, number>();
-  /** Storage whose poll is in progress. Each polls independently, so that a slow one delays no other. */
-  readonly #polling = new Set<string>();
   /** Serializes operations, so that paths are not released while they are being opened. */
   readonly #serialized = oneAtATime();
   /** The desired state of the last reconcile. */
   #view: DesiredView | null = null;
   readonly #mover: Mover;
-  readonly #pruner: Pruner;
   #isPublishDue = false;
   #published = '';
   /** The paths whose replicas another host also had when this host was about to leave the cluster. */
@@ -126,8 +122,13 @@ class Storage implements RunningStorage {
     this.#paths = paths;
     this.#support = support;
     this.#mover = new Mover(paths.registry, options.context);
-    this.#pruner = new Pruner(options.context.log);
-    this.#scheduler = new ReplicationScheduler(options, () => this.#publishSoon());
+    this.#rounds = new Rounds(options, paths, {
+      managed: this.#managed,
+      desiredOf: (id) => this.#desired.get(id),
+      hasRsync: () => this.#rsyncFault === null,
+      publish: () => this.#publish(),
+      publishSoon: () => this.#publishSoon(),
+    });
     this.#begin();
   }
 
@@ -144,39 +145,8 @@ class Storage implements RunningStorage {
       await this.#firstReconcile;
       await serve(from, stream);
     });
-    this.#scheduleRound();
+    this.#rounds.start();
     timers.loop(pollIntervalMs, () => this.#checkPaths());
-    const stopListening = this.#ports.onFacts(timers.listener(() => this.#follow()));
-    timers.stopped.addEventListener('abort', stopListening);
-  }
-
-  /**
-   * All hosts poll when the wall clock reaches a second. A standby then gets the snapshots of all primaries together, and
-   * they share its commits and its next status. Nothing depends on the clocks being right.
-   */
-  #scheduleRound(): void {
-    const { clock, timers } = this.#context;
-    const nowMs = clock.wallMs();
-    timers.after((Math.round(nowMs / pollIntervalMs) + 1) * pollIntervalMs - nowMs, () => {
-      this.#scheduleRound();
-      timers.once(() => this.#round());
-    });
-  }
-
-  /** Waits for nothing, so that other hosts learn about a slow scan while it runs. */
-  #round(): void {
-    this.#pruner.start(this.#managed.values());
-    this.#publish();
-    for (const [id, managed] of this.#managed)
-      this.#context.timers.once(() => this.#poll(id, managed));
-    this.#follow();
-    this.#scheduler.verifyNext([...this.#managed.values()]);
-  }
-
-  #follow(): void {
-    for (const [id, managed] of this.#managed)
-      if (this.#pathProblem(id) === null && !(managed.method === 'rsync' && this.#rsyncFault))
-        this.#scheduler.follow(id, managed, this.#desired.get(id)?.active?.host);
   }
 
   async reconcile(view: DesiredView): Promise<ReconcileOutcome> {
@@ -230,7 +200,7 @@ class Storage implements RunningStorage {
     this.#lost = lost;
     if (this.#rsyncFault !== null) failures.push(this.#rsyncFault);
     this.#publish();
-    this.#follow();
+    this.#rounds.follow();
     return { changes, failures };
   }
 
@@ -298,7 +268,7 @@ class Storage implements RunningStorage {
       if (desired !== undefined && managed.isOf(desired, this.#paths.pathOf(id))) continue;
       await managed.stop();
       this.#managed.delete(id);
-      await this.#pruner.done;
+      await this.#rounds.pruner.done;
       former.set(id, managed);
     }
     return former;
@@ -431,7 +401,7 @@ class Storage implements RunningStorage {
   async stop(): Promise<void> {
     this.#reconciled.resolve();
     await Promise.all([...this.#managed.values()].map((managed) => managed.stop()));
-    await this.#pruner.done;
+    await this.#rounds.pruner.done;
   }
 
   async accept(id: ObjectId): Promise<boolean> {
@@ -585,27 +555,6 @@ class Storage implements RunningStorage {
     } catch (error) {
       this.#context.log.warn('storage.paths-not-checked', { reason: reasonOf(error) });
     }
-  }
-
-  async #poll(id: string, managed: ManagedStorage): Promise<void> {
-    if (this.#polling.has(id)) return;
-    this.#polling.add(id);
-    let mayHaveChanged = true;
-    try {
-      // The files at an unusable path are not the storage's data, so do not scan them.
-      if (this.#pathProblem(id) !== null) await managed.checkForLoss();
-      else {
-        mayHaveChanged = await managed.look();
-        if (mayHaveChanged) await this.#paths.lookAt(id, managed.hasCopy);
-      }
-    } catch (error) {
-      this.#context.log.warn('storage.look-failed', { storage: id, reason: String(error) });
-    }
-    this.#polling.delete(id);
-    // The next regular publication is soon enough for a standby, whose transfers are published when they end.
-    if (managed.desired.epoch === null) return;
-    managed.confirmCopies();
-    if (mayHaveChanged) this.#publishSoon();
   }
 
   #publishSoon(): void {

@@ -4,6 +4,7 @@
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { ConfirmedCopy, StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { Timers } from '../../timers.ts';
 
 /** An ordered, bidirectional message stream between two cluster members. Its provider encrypts and authenticates it. */
 export interface StorageStream {
@@ -38,8 +39,8 @@ export interface StoragePorts {
    * last heard from, or the age of the status if the host's daemon has restarted since.
    */
   facts(): readonly HostStatus[];
-  /** Calls `listener` when another host has published its status. Returns a function that stops that. */
-  onFacts(listener: () => void): () => void;
+  /** Calls `listener` when another host has published its status, until `timers` stop. */
+  onFacts(timers: Timers, listener: () => void): void;
   /** Asks the other hosts for their current status. Hosts that do not respond or are leaving are left out. */
   askOthers(): Promise<readonly StorageFact[]>;
   /**

@@ -67,14 +67,15 @@ export function storagePorts(context: HostContext): StoragePorts {
       );
     },
     facts: () => statusOfHosts(context),
-    onFacts: (listener) => {
+    onFacts: (timers, listener) => {
       let seen: readonly unknown[] = [];
-      return node.onChange(() => {
+      const onChange = timers.listener(() => {
         const others = node.facts(storageTopic).filter(({ owner }) => owner !== node.self.node);
         const isNew = others.some((entry, index) => entry !== seen[index]);
         seen = others;
         if (isNew) listener();
       });
+      timers.stopped.addEventListener('abort', node.onChange(onChange));
     },
   };
 }

@@ -185,10 +185,7 @@ export class RigHost {
         [...this.#rig.hosts.values()]
           .filter((host) => host.fact !== null && (host === this || !this.#rig.cut.has(host.id)))
           .map((host) => ({ host: host.id, ageMs: 0, fact: host.fact as StorageFact })),
-      onFacts: (listener) => {
-        this.onFacts = listener;
-        return () => (this.onFacts = null);
-      },
+      onFacts: (_timers, listener) => (this.onFacts = listener),
       askOthers: async () =>
         [...this.#rig.hosts.values()]
           .filter((host) => host !== this && host.isServing)

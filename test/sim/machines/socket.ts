@@ -17,6 +17,10 @@ function keyOf(address: Address): string {
 }
 
 export class SimSocket extends EventEmitter {
+  /** Writes cost nothing here, so they are not batched. */
+  readonly writableCorked = 0;
+  readonly cork = (): void => undefined;
+  readonly uncork = (): void => undefined;
   readonly process: SimProcess;
   readonly writableLength = 0;
   remoteAddress = '';

@@ -4,6 +4,7 @@ import type { DesiredInstance } from '../../../api.ts';
 import { writeIfChanged, readText } from '../../../../daemon/system/atomic-file.ts';
 import { workDirectory } from '../files.ts';
 import { mountsPath } from '../uses.ts';
+import { snapshotId, type Snapshot } from './snapshots.ts';
 
 /** The active plan's services that may migrate a storage's data, including those on other hosts. */
 export interface PlannedImages {
@@ -52,4 +53,20 @@ export class ImageRecord {
     const services = new Set(before.map((line) => line.split(' ')[0]));
     return added.some((line) => services.has(line.split(' ')[0]));
   }
+}
+
+/** The minimum time between two snapshots for the same rollout, which may wait for a maintenance window. */
+const updateSnapshotGapMs = 3_600_000;
+
+/** Whether the rollout has its snapshot. Its later steps and its rollback would otherwise displace that of the first step. */
+export function hasUpdateSnapshot(
+  beforeUpdates: readonly Snapshot[],
+  { label, earlierSnapshot = '' }: PlannedImages,
+  nowMs: number,
+): boolean {
+  const isOfRollout = (one: Snapshot): boolean =>
+    one.label === label &&
+    one.atMs > nowMs - updateSnapshotGapMs &&
+    snapshotId(one) > earlierSnapshot;
+  return label !== '' && beforeUpdates.some(isOfRollout);
 }
