@@ -48,17 +48,20 @@ test('deploying 30 services takes few passes, and an idle minute takes none', as
   }
 });
 
-test('a change to one of twelve storages is replicated without a pass over the plan', async () => {
+/** Returns the work per changed storage, while `changed` of `total` storages are written to together. */
+async function workPerChange(total: number, changed: number): Promise<(name: string) => number> {
   const lines = (fields: (name: string) => string) =>
-    Array.from({ length: 12 }, (_, n) => `  p${n}: { role: web, ${fields(`p${n}`)} }`).join('\n');
+    Array.from({ length: total }, (_, n) => `  p${n}: { role: web, ${fields(`p${n}`)} }`).join(
+      '\n',
+    );
   const placement = 'placement: { policy: order, hosts: [h1] }';
   const desired = `apiVersion: trellis/v1
 storage:
 ${lines((name) => `path: /srv/${name}, driver: sync, exclusive: true, ${placement}`)}
 services:
 ${lines((name) => `image: 'demo/web:1', follows: ${name}, mounts: { /data: data }`)}`;
-  const changes = Array.from({ length: 10 }, (_, n) => [
-    `h1: write /srv/p0/data/log ${n}`,
+  const rounds = Array.from({ length: 10 }, (_, round) => [
+    ...Array.from({ length: changed }, (__, n) => `h1: write /srv/p${n}/data/log ${round}`),
     'wait: 3',
   ]);
   await using thread = new SimulatorThread();
@@ -71,23 +74,28 @@ ${lines((name) => `image: 'demo/web:1', follows: ${name}, mounts: { /data: data 
       'count',
       'wait: 30',
       'count',
-      ...changes.flat(),
+      ...rounds.flat(),
       'count',
     ],
     timing: { timerStepMs: 10, startSpacingMs: 0 },
   });
   expect(outputs.filter(({ code }) => code !== 0)).toEqual([]);
   const [start, idle, end] = outputs
-    .slice(-24)
-    .flatMap(({ step, text }) => (step === 'count' ? JSON.parse(text) : []));
-  const perChange = (name: string) => (end[name] - 2 * idle[name] + start[name]) / changes.length;
-  // A snapshot, two transfers with a flush each, and the deletions on three hosts.
-  expect(perChange('programs')).toBeGreaterThanOrEqual(7);
-  for (const [name, limit] of Object.entries({
-    evaluations: 0,
-    renders: 0,
-    engineCalls: 1,
-    programs: 11,
-  }))
-    expect.soft(perChange(name), `${name} per change`).toBeLessThanOrEqual(limit);
-});
+    .flatMap(({ step, text }) => (step === 'count' ? JSON.parse(text) : []))
+    .slice(-3);
+  return (name) => (end[name] - 2 * idle[name] + start[name]) / (rounds.length * changed);
+}
+
+test.each([
+  { changed: 1, limits: { engineCalls: 1, programs: 9, messages: 23 } },
+  { changed: 12, limits: { engineCalls: 0.1, programs: 5, messages: 10 } },
+])(
+  'changes to $changed of twelve storages are replicated without a pass over the plan',
+  async ({ changed, limits: own }) => {
+    const perChange = await workPerChange(12, changed);
+    // A snapshot is taken and sent, and two standbys receive it.
+    expect(perChange('programs')).toBeGreaterThanOrEqual(4);
+    for (const [name, limit] of Object.entries({ evaluations: 0, renders: 0, ...own }))
+      expect.soft(perChange(name), `${name} per change`).toBeLessThanOrEqual(limit);
+  },
+);

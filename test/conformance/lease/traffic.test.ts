@@ -94,6 +94,27 @@ test('the kernel also blocks established connections when their deadline is not 
   expect(nowMs() - startMs).toBeGreaterThan(1_400);
 });
 
+test("renewing one lease neither ends nor extends another's deadline", async () => {
+  const traffic = start();
+  traffic.setLeases(
+    new Map([
+      ['web', [address]],
+      ['other', ['10.99.0.77']],
+    ]),
+  );
+  const startMs = nowMs();
+  traffic.set('web', startMs + 3_000);
+  traffic.flush();
+  await through(true);
+  const renewal = setInterval(() => {
+    traffic.set('other', nowMs() + 60_000);
+    traffic.flush();
+  }, 50);
+  await through(false).finally(() => clearInterval(renewal));
+  expect(nowMs() - startMs).toBeGreaterThan(2_900);
+  expect(traffic.fault).toBeNull();
+});
+
 test('repeated refreshes keep traffic open beyond a single deadline', async () => {
   const { set, flush } = bound(start());
   // Each deadline is far longer than a busy machine needs for one round, but the rounds add up to more than one
