@@ -12,9 +12,10 @@ import type { Run } from '../../commands/spec.ts';
 export async function run(run: Run): Promise<number> {
   const main = fileURLToPath(new URL('../../../bootstrap/local-cluster/dev.ts', import.meta.url));
   if (!existsSync(main)) {
-    throw new ClusterError('NOT_SUPPORTED', {
-      feature: '`trellis dev` outside a source checkout',
-      place: 'the command line',
+    throw new ClusterError('USAGE', {
+      reason:
+        'an installed Trellis cannot start a local cluster: run `npx trellis dev` in a source checkout',
+      command: 'dev',
     });
   }
   const words = run.command.words.slice(1);

@@ -16,6 +16,9 @@ import type { CallParams } from '../../commands/call.ts';
 import { notFound } from '../../base/only-match.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 
+const replicasNote =
+  '. Standbys keep their replicas for now, and delete or quarantine them within a week';
+
 /**
  * An empty configuration file. Applying it with pruning removes every object that was applied from the same file or
  * project.
@@ -88,7 +91,7 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
       plainText(
         driver === 'iscsi'
           ? `volume ${name} is kept in its pools: \`trellis apply\` reuses it, or run \`trellis pool discard ${name}\` to delete it`
-          : `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`find ${shellQuote(path)} -mindepth 1 -delete\` on that host to delete it`,
+          : `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`find ${shellQuote(path)} -mindepth 1 -delete\` on that host to delete it${driver === 'sync' ? replicasNote : ''}`,
       ),
     );
   // Wait until the containers have stopped, because the user may back up or move the data next. The wait is requested

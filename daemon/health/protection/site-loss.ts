@@ -10,6 +10,7 @@ import { quorumOf } from '../state/quorum.ts';
 import { leaseRefusals } from './configuration.ts';
 import { serviceRefusals } from './regular-services.ts';
 import { hostOfLease, type Found, type Scope } from './scope.ts';
+import { hostsWithoutDaemon } from './standbys.ts';
 
 export interface SiteReason extends Found {
   readonly site: string;
@@ -58,7 +59,10 @@ export class SiteLoss {
       rows.flatMap(({ host }) => this.#byName.get(host) ?? []);
     const all = hostsOf(voters);
     const outside = all.filter((host) => outlives(host, site));
-    const online = hostsOf(voters.filter(({ isReachable }) => isReachable));
+    const dead = hostsWithoutDaemon(world);
+    const online = hostsOf(
+      voters.filter(({ host, isReachable }) => isReachable && !dead.has(host)),
+    );
     const offline = outside.filter((host) => !online.includes(host)).map(({ name }) => name);
     const code = 'site-quorum';
     if (outside.length - offline.length >= needed) return null;

@@ -20,14 +20,21 @@ import { noOtherHost } from './configuration.ts';
 import type { Found } from './scope.ts';
 import type { ReplicaHosts } from '../../../crdt/replica-hosts.ts';
 
+/** Returns their names. The guard of such a host refuses those that have become candidates since, so its vote does not count. */
+export function hostsWithoutDaemon({ node }: LeaseWorld): ReadonlySet<string> {
+  return new Set(node.hosts().flatMap(({ name, liveness }) => (liveness === 'dead' ? name : [])));
+}
+
 export function quorumReason(world: LeaseWorld): Found | null {
   const { survives, voters } = quorumOf(world);
-  if (survives >= 1) return null;
+  const dead = hostsWithoutDaemon(world);
+  const outdated = voters.filter((one) => one.isReachable && !one.isSilent && dead.has(one.host));
+  if (survives - outdated.length >= 1) return null;
   const code = 'no-quorum';
   const text = 'cannot fail over because the loss of a voter would leave no quorum';
   const forgetful = world.facts.flatMap(({ host, fact }) => (fact.hasForgotten ? host.name : []));
   const absent = voters.flatMap(({ host, isReachable }) =>
-    isReachable && !forgetful.includes(host) ? [] : host,
+    isReachable && !forgetful.includes(host) && !dead.has(host) ? [] : host,
   );
   if (absent.length > 0) {
     const remedy = `bring ${listed(absent)} back online; \`trellis env show\` lists the voters`;

@@ -432,6 +432,7 @@ test('down deletes what the file created, after confirmation', async () => {
   expect(terminal.stderr()).toContain(
     'the data in /srv/trellis/shop is kept on h2: `trellis apply`',
   );
+  expect(terminal.stderr()).toContain('Standbys keep their replicas');
   expect(
     await runCli(['down', '--project', 'blog', '--yes', '--json'], terminal, () => client),
   ).toBe(0);

@@ -256,7 +256,8 @@ export class SnapshotPrimary {
   async #waitFor(attempt: () => boolean, ended: AbortSignal): Promise<boolean> {
     if (attempt()) return true;
     const { snapshotWaitMs = holdMs } = this.#parts.ports;
-    const { signal, end } = this.#parts.context.timers.deadline(snapshotWaitMs, [ended]);
+    const deadline = this.#parts.context.timers.deadline(snapshotWaitMs, [ended]);
+    const { signal } = deadline;
     try {
       while (!attempt()) await once(this.#events, 'change', { signal });
       return true;
@@ -264,7 +265,7 @@ export class SnapshotPrimary {
       if (!signal.aborted) throw error;
       return false;
     } finally {
-      end();
+      deadline.end();
     }
   }
 
