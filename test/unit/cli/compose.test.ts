@@ -415,7 +415,9 @@ test('down deletes what the file created, after confirmation', async () => {
     'desired/apply': () => ({ pruned }),
     'desired/export': () => ({ services: { 'shop-db': {} } }),
     'project/ls': () => [],
-    'storage/ls': () => [{ name: 'shop', id: 's', active: 'h2', path: '/srv/trellis/shop' }],
+    'storage/ls': () => [
+      { name: 'shop', id: 's', driver: 'sync', active: 'h2', path: '/srv/trellis/shop' },
+    ],
   };
   const client = fakeClient(answers);
   expect(await runCli(['down', '-f', dir], terminal, () => client)).toBe(3);
