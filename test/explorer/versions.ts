@@ -11,11 +11,11 @@ export function editFiles(
   edits: readonly Edit[],
 ): boolean {
   const { state, cluster, operator } = run;
-  if (!state.canJump || state.hosts.some(({ isDiskFull }) => isDiskFull)) return false;
+  if (!state.canJump || state.hosts.some((one) => one.isDiskFull && one.isMember)) return false;
   state.edits.set(project, edits);
   identity.noteRequest(cluster.nowMs());
   if (mayBeUndone(edits)) state.autoUpdated.add(project.name);
-  for (const host of state.hosts)
+  for (const host of state.hosts.filter(({ isDiskFull }) => !isDiskFull))
     for (const [path, text] of Object.entries(operator.filesOf(project, edits)))
       cluster.writeFile(host.name, path, text);
   return true;

@@ -220,8 +220,9 @@ export class RigHost {
   #open(to: HostId): Promise<StorageStream> {
     this.#rig.onOpen();
     const host = this.#rig.hosts.get(to);
-    if (host?.isServing !== true || this.#rig.cut.has(to) || this.#rig.cut.has(this.id))
-      return Promise.reject(new Error('HOST_UNREACHABLE'));
+    const isCut = (): boolean =>
+      host?.isServing !== true || this.#rig.cut.has(to) || this.#rig.cut.has(this.id);
+    if (host === undefined || isCut()) return Promise.reject(new Error('HOST_UNREACHABLE'));
     const [near, far] = streamPair();
     const send = (message: Uint8Array): Promise<void> => {
       this.#rig.sentBytes += message.length;
@@ -233,7 +234,14 @@ export class RigHost {
       () => far.close(),
       (error: unknown) => far.abort(String(error)),
     );
-    return Promise.resolve(near);
+    // A stream that stayed open must not carry another request to a host that has become unreachable.
+    let isUsed = false;
+    const request = (message: Uint8Array): Promise<void> => {
+      if (isUsed && message[0] === 1 && isCut()) near.abort('cut');
+      isUsed = true;
+      return near.send(message);
+    };
+    return Promise.resolve({ ...near, send: request });
   }
 
   #context(): PluginContext {

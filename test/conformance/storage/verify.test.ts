@@ -72,7 +72,7 @@ describe.each(['snapshots', 'rsync'] as const)('verification with %s', (method) 
     expect(await verify()).toEqual({ result: 'identical', skipped: 0 });
     damage(b);
     const duringRepair: unknown[] = [];
-    rig.onOpen = () => duringRepair.push(b.running?.fitness(storageId));
+    rig.onSend = () => duringRepair.push(b.running?.fitness(storageId));
     const { result, difference } = await verify();
     expect([result, difference?.files]).toEqual(['repaired', ['table']]);
     expect(duringRepair).toContainEqual({ isFit: false, why: 'it has no complete replica' });
