@@ -12,10 +12,9 @@ import type { Run } from '../../commands/spec.ts';
 export async function run(run: Run): Promise<number> {
   const main = fileURLToPath(new URL('../../../bootstrap/local-cluster/dev.ts', import.meta.url));
   if (!existsSync(main)) {
-    throw new ClusterError('USAGE', {
-      reason:
-        'an installed Trellis cannot start a local cluster: run `npx trellis dev` in a source checkout',
-      command: 'dev',
+    throw new ClusterError('NOT_SUPPORTED', {
+      feature: '`trellis dev` outside a source checkout (inside one, run `npx trellis dev`)',
+      place: 'the command line',
     });
   }
   const words = run.command.words.slice(1);
