@@ -20,7 +20,10 @@ import { noOtherHost } from './configuration.ts';
 import type { Found } from './scope.ts';
 import type { ReplicaHosts } from '../../../crdt/replica-hosts.ts';
 
-/** Returns their names. The guard of such a host refuses those that have become candidates since, so its vote does not count. */
+/**
+ * Returns the names of the hosts whose daemon is down. Their guards may still vote, but refuse any standby that became
+ * a candidate after the daemon stopped.
+ */
 export function hostsWithoutDaemon({ node }: LeaseWorld): ReadonlySet<string> {
   return new Set(node.hosts().flatMap(({ name, liveness }) => (liveness === 'dead' ? name : [])));
 }

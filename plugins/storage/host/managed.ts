@@ -452,7 +452,7 @@ export class ManagedStorage {
     return isDone && (this.#state.epoch !== epoch || this.#state.version !== version);
   }
 
-  /** Whether this host is a standby that knows of a newer version, or has to retry a transfer. */
+  /** Whether this host is a standby that lacks the newest version that it knows of. */
   get isBehind(): boolean {
     if (this.desired.epoch !== null) return false;
     this.#learn();
