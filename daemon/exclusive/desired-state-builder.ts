@@ -17,7 +17,7 @@ import { gatherLeaseInput, rivalsOf } from './input.ts';
 import type { LeaseLink } from './link.ts';
 import { PrimaryWait } from './primary-wait.ts';
 import type { LeaseProbes } from './probes.ts';
-import { Standbys, type StandbyInput } from './standbys.ts';
+import { Standbys, type StandbyInput, knownHolders } from './standbys.ts';
 import type { StartWatch } from './start-failures.ts';
 import type { StorageEpochs } from './storage-epochs.ts';
 import type { LeaseWorkload } from './workload.ts';
@@ -179,16 +179,12 @@ export class DesiredStateBuilder {
 
   #standbyInput(outlooks = evaluateLeases(this.#input())): StandbyInput {
     const { node } = this.#parts.member;
-    // The guard knows of a new holder before that host has published its status.
-    const granted = (this.#parts.link.status()?.leases ?? []).flatMap(({ name, holder }) =>
-      holder !== null && holder.remainMs > 0 ? [[name, holder.owner] as const] : [],
-    );
     return {
       nowMs: this.#parts.clock.monotonicMs(),
       deferredToOthers: this.#deferredToOthers(outlooks),
       self: node.self.host,
       subjects: outlooks.map(({ subject }) => subject),
-      holders: new Map<LeaseName, { host: HostId }>([...granted, ...holdersOf(leaseFactsOf(node))]),
+      holders: knownHolders(this.#parts.link.status()?.leases ?? [], holdersOf(leaseFactsOf(node))),
       rival: rivalsOf(node),
     };
   }

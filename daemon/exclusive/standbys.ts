@@ -90,6 +90,22 @@ export class Standbys {
   }
 }
 
+interface GrantedLease {
+  readonly name: LeaseName;
+  readonly holder: { readonly owner: Pick<Holder, 'host'>; readonly remainMs: number } | null;
+}
+
+/** The guard knows of a new holder before that host has published its status. */
+export function knownHolders(
+  leases: readonly GrantedLease[],
+  reported: StandbyInput['holders'],
+): StandbyInput['holders'] {
+  const granted = leases.flatMap(({ name, holder }) =>
+    holder !== null && holder.remainMs > 0 ? [[name, holder.owner] as const] : [],
+  );
+  return new Map([...granted, ...reported]);
+}
+
 function deferralReason(
   { lease, services }: StandbyInput['subjects'][number],
   { self, holders, deferredToOthers, rival }: StandbyInput,

@@ -11,9 +11,10 @@ import {
   stopWrites,
   failOver,
   type Cost,
+  addRestingProjects,
+  startWrites,
 } from './small-projects.ts';
 import { lastRelease } from './storage-releases.ts';
-import { untilRunning } from './engine-api.ts';
 
 const projects = 30;
 const roundMs = 30_000;
@@ -65,8 +66,10 @@ export const hundredProjectsBench: BenchGroup = {
     const cluster = await BundleCluster.make(context, hosts);
     let deployed = 0;
     const costWith = async (count: number): Promise<number> => {
-      while (deployed < count) await deployProject(cluster, ++deployed, []);
-      await untilRunning(cluster.bed.hosts, '-writer-', count, 600_000);
+      await stopWrites(cluster);
+      await addRestingProjects(cluster, { from: deployed + 1, to: count });
+      deployed = count;
+      await startWrites(cluster);
       await measureFor(roundMs);
       const cost = await costOf(cluster, roundMs, baseline);
       context.say(`${count} projects: ${JSON.stringify(cost)}`);

@@ -25,22 +25,43 @@ export async function prepareHosts(cluster: BundleCluster): Promise<void> {
   await makeImage(cluster.bed.host(0), image);
 }
 
-/** Returns the seconds that the command takes, which by default waits until the project runs. */
-export async function deployProject(
+/** Returns the seconds until the project runs. */
+export async function deployProject(cluster: BundleCluster, number: number): Promise<number> {
+  const startedMs = performance.now();
+  await apply(cluster, number, writer, ['--wait', '--watch', '0s']);
+  return (performance.now() - startedMs) / 1_000;
+}
+
+/** Adds projects, ten at a time, which write nothing until `startWrites`. */
+export async function addRestingProjects(
+  cluster: BundleCluster,
+  { from, to }: { readonly from: number; readonly to: number },
+): Promise<void> {
+  for (let number = from; number <= to; number++) {
+    await apply(cluster, number, `[ -e /data/log ] || touch /data/rest; ${writer}`, []);
+    if (number % 10 === 0 || number === to)
+      await untilRunning(cluster.bed.hosts, '-writer-', number, 300_000);
+  }
+}
+
+async function apply(
   cluster: BundleCluster,
   number: number,
-  flags = ['--wait', '--watch', '0s'],
-): Promise<number> {
+  script: string,
+  flags: readonly string[],
+): Promise<void> {
   const common = { image, restart: 'always', stop_grace_period: '1s' };
   const services = {
     web: { ...common, command: ['httpd', '-f', '-h', '/etc'], ports: [`${9_000 + number}:80`] },
-    writer: { ...common, command: ['sh', '-c', writer], volumes: ['data:/data'] },
+    writer: { ...common, command: ['sh', '-c', script], volumes: ['data:/data'] },
   };
   const file = `/root/p${number}/compose.yaml`;
   cluster.bed.host(0).writeFile(file, JSON.stringify({ services, volumes: { data: null } }));
-  const startedMs = performance.now();
   await cluster.json(0, ['apply', '-f', file, ...flags], 120_000);
-  return (performance.now() - startedMs) / 1_000;
+}
+
+export async function startWrites({ bed }: BundleCluster): Promise<void> {
+  for (const host of bed.hosts) await host.mustExec('rm -f /srv/trellis/*/volumes/data/rest');
 }
 
 export async function stopWrites({ bed }: BundleCluster): Promise<void> {
@@ -51,8 +72,9 @@ export async function stopWrites({ bed }: BundleCluster): Promise<void> {
 }
 
 /** Lets the projects write again, and returns the seconds from a power cut of one host until they all run on the others. */
-export async function failOver({ bed }: BundleCluster, projects: number): Promise<number> {
-  for (const host of bed.hosts) await host.mustExec('rm -f /srv/trellis/*/volumes/data/rest');
+export async function failOver(cluster: BundleCluster, projects: number): Promise<number> {
+  const { bed } = cluster;
+  await startWrites(cluster);
   await measureFor(15_000);
   const cutMs = performance.now();
   const cut = bed.host(2).powerCut();

@@ -83,8 +83,13 @@ async function openStorageView(): Promise<Page> {
   const browser = await browserOn(cluster.bed, host, [host]);
   onTestFinished(() => browser.close());
   const { page } = await openPage(browser);
-  await page.goto((await cluster.json<{ url: string }>(1, ['ui'])).url);
-  await page.getByRole('navigation').first().waitFor();
+  // Chromium aborts its requests whenever a network interface of its host gets an address, as after a container's start.
+  const logIn = async (): Promise<boolean> => {
+    await page.goto((await cluster.json<{ url: string }>(1, ['ui'])).url);
+    await page.getByRole('navigation').first().waitFor({ timeout: 5_000 });
+    return true;
+  };
+  await eventually(logIn, { withinMs: 30_000 });
   await page.goto(`https://${host.ip}:8443/ui/storage`);
   return page;
 }
@@ -191,7 +196,6 @@ it('a failover reports the missing writes and their host, which keeps them when 
   expect(lostWrites).toMatchObject({ dataAt: expect.any(String), missingMs: expect.any(Number) });
   expect(hosts.map(({ state }) => state)).not.toContain('failed');
   expect(await output(1, 'findings')).toMatch(/missing[^]*h1|h1[^]*missing/);
-  // Chromium aborts its requests when a starting container adds a network interface to its host.
   const isRunning = async (): Promise<boolean> =>
     (await cluster.ps(1)).some(({ host, state }) => host !== 'h1' && state === 'running');
   await eventually(isRunning, { withinMs: 60_000, everyMs: 200 });

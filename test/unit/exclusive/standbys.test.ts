@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import { Standbys, type StandbyInput } from '../../../daemon/exclusive/standbys.ts';
+import { Standbys, type StandbyInput, knownHolders } from '../../../daemon/exclusive/standbys.ts';
 
 const [h1, h2] = ['1', '2'].map((digit) => digit.repeat(32)) as [HostId, HostId];
 const [db, app] = ['00000000000000aa', '00000000000000bb'] as [ObjectId, ObjectId];
@@ -51,6 +51,13 @@ describe('a standby host', () => {
     expect(standbys.isWaiting).toBe(true);
     expect(standbys.isDue(seen([reported(db), reported(app, { health: 'healthy' })]))).toBe(true);
     expect(standbys.isWaiting).toBe(false);
+  });
+
+  test('waits for a new holder that only the guard knows of, until its lease expires', () => {
+    const holdersWith = (remainMs: number) =>
+      knownHolders([{ name: lease, holder: { owner: { host: h1 }, remainMs } }], new Map());
+    expect(laterOf(seen([], { holders: holdersWith(2_000) }))).toBe(why);
+    expect(laterOf(seen([], { holders: holdersWith(0) }))).toBeNull();
   });
 
   test('does not wait for the next run of a job', () => {
