@@ -91,7 +91,7 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
       plainText(
         driver === 'iscsi'
           ? `volume ${name} is kept in its pools: \`trellis apply\` reuses it, or run \`trellis pool discard ${name}\` to delete it`
-          : `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`find ${shellQuote(path)} -mindepth 1 -delete\` on that host to delete it${driver === 'sync' ? replicasNote : ''}`,
+          : `the data in ${path} is kept on ${active ?? 'the host that last used it'}: \`trellis apply\` reuses it, or run \`find ${shellQuote(path)} -mindepth 1 -delete\` on that host to delete it, and then add --empty to the next \`apply\`${driver === 'sync' ? replicasNote : ''}`,
       ),
     );
   // Wait until the containers have stopped, because the user may back up or move the data next. The wait is requested
