@@ -148,6 +148,8 @@ export interface PluginContext extends Required<StatePlace> {
   readonly secrets?: SecretSource;
   /** Returns `linkTargets` of the environment. */
   readonly allowedPaths?: (() => readonly string[] | undefined) | undefined;
+  /** Set for a fork: the directory that its storage mounts must stay in. */
+  readonly mountRoot?: string;
   /** Returns the project of a service, or null if it has none. */
   readonly projectOf?: ((service: string) => ServiceProject | null) | undefined;
   /**
@@ -337,6 +339,8 @@ export interface DesiredInstance extends InstanceFiles {
   readonly networkNames?: Readonly<Record<string, NameTarget>>;
   /** For each network, the instance's aliases that the engine must not resolve, because another project uses them. */
   readonly hiddenAliases?: Readonly<Record<string, readonly string[]>>;
+  /** For a fork: the container's DNS names on its own bridge network, and its parent cgroup. */
+  readonly sandbox?: { readonly aliases: readonly string[]; readonly cgroup: string };
   /** Additional container settings beyond the fields above. */
   readonly settings?: ContainerSettings;
   /**

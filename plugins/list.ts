@@ -33,6 +33,7 @@ export const plugins: readonly string[] = [
   'deployments', // Findings about held and unstable deployments
   'git', // Deployment from Git repositories
   'updates', // Checks for new images, and automatic updates
+  'forks', // Copies of projects for rehearsals, verified backups and previews
   'adopt', // Moving Compose projects in and out
   'transfer', // Copying files and forwarding ports to containers
   'variables', // The variables of a project, with their origins
@@ -76,6 +77,7 @@ export const builtInPlugins: readonly string[] = [
   'deployments',
   'git',
   'updates',
+  'forks',
   'adopt',
   'upgrade',
 ];

@@ -106,7 +106,7 @@ const portShape = z.object({
 });
 
 /** A container on a host, as reported by the container engine. */
-const instanceShape = z.object({
+export const instanceShape = z.object({
   service: z.string(),
   serviceId: textAs<ObjectId>(),
   slot: textAs<Slot>(),

@@ -7,6 +7,8 @@ import type { ApplyNotes, ForeignFields } from './apply.ts';
 import type { PlanAnswer } from './edit.ts';
 
 export interface ApplyAnswer extends ApplyNotes {
+  /** Set by `--fork`, which deploys nothing. */
+  readonly fork?: StartedFork;
   readonly hash: string | null;
   /** The number of the project's deployment. Omitted if nothing was deployed, and by older releases. */
   readonly deployment?: number;
@@ -75,4 +77,16 @@ export interface FieldChange {
   readonly path: string;
   readonly from: LeafValue;
   readonly to: LeafValue;
+}
+
+export interface StartedFork {
+  readonly name: string;
+  readonly project: string;
+  readonly host: string;
+  /** Describes the data that the fork has started with. */
+  readonly data: string;
+  /** The names by which `logs`, `exec`, `cp` and `forward` reach its services. */
+  readonly services: readonly string[];
+  readonly urls: readonly string[];
+  readonly expiresAt: string | null;
 }

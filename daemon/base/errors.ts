@@ -433,6 +433,8 @@ export const errorTable = {
   COMMAND_FAILED: { exit: 1, http: 500, text: '{command} failed: {reason}' },
   DEPLOYMENT_FAILED: { exit: 1, http: 409, text: '{reason}; {todo}' },
   DEPLOYMENT_HELD: { exit: 3, http: 409, text: '{reason}; {todo}' },
+  REHEARSAL_FAILED: { exit: 1, http: 409, text: '{reason}; {todo}' },
+  FORK_FAILED: { exit: 1, http: 409, text: '{reason}; {todo}' },
   BUILD_FAILED: {
     exit: 1,
     http: 500,

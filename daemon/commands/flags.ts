@@ -40,6 +40,11 @@ export const waitMsDefault = 120_000;
 /** The `timeLimitMs` of operations that accept `--timeout`. It lets the longest wait end with its own message. */
 export const waitTimeLimitMs = waitMsMax + 100_000;
 
+export const rehearseFlags = [
+  booleanFlag('rehearse', "Try the change on a copy of the project's data first"),
+  booleanFlag('no-rehearse', "Skip the rehearsal that the project's setting asks for"),
+] as const;
+
 export const waitFlag = booleanFlag('wait', 'Wait until all online hosts have received the change');
 
 export const timeoutFlag = durationFlag('timeout', 'TIME', 'Maximum time to wait (default: 120s)', {

@@ -4,6 +4,7 @@ import { Deploying, type Deployer } from './deployments/deployer.ts';
 import { followUp } from './deployments/follow-up.ts';
 import { DraftSaved } from './edit-document.ts';
 import type { Editing, Operation } from './operation.ts';
+import { invalid } from '../base/errors.ts';
 
 /** The commands whose `--wait` waits for the services, and not only for the other hosts. */
 const waitingCalls =
@@ -14,12 +15,16 @@ export function withEditOptions(operation: Operation, deployer: Deployer): Opera
   const run: Operation['run'] = async (context, params) => {
     const { change, draft, commit, overrideTicket, overrideEnv } = params as Partial<Editing>;
     const { hash, wait, noPlan } = params as { hash?: unknown; wait?: unknown; noPlan?: unknown };
+    const { rehearse, noRehearse } = params as { rehearse?: unknown; noRehearse?: unknown };
+    if (rehearse === true && noRehearse === true)
+      throw invalid('--rehearse and --no-rehearse exclude each other');
     const editing: Editing = {
       deploying: new Deploying(deployer, context, hash),
       call: `${operation.group}/${operation.command}`,
       change,
       draft,
       commit,
+      rehearse: noRehearse === true ? false : rehearse === true || undefined,
       overrideTicket,
       overrideEnv,
       review: (edit) =>

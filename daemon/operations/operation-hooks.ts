@@ -17,6 +17,8 @@ import type { HostNote } from '../answers/host.ts';
 import type { Recommendation } from '../plan/explain/advice.ts';
 import type { CopySurvey, SoleCopy } from './data/copy-survey.ts';
 import type { Check } from '../health/check.ts';
+import { type InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import { type StartedFork } from '../answers/desired.ts';
 
 export interface OperationHooks {
   /** The plugin's keys for `trellis env set` and `trellis env show`. */
@@ -86,6 +88,8 @@ export interface OperationHooks {
   ): readonly LeafPut[];
   /** Runs on the host that has stored a deployment's result. */
   afterOutcome?(node: NodeApi, deployment: Deployment): void;
+  /** Implemented by the plugin that runs copies of projects. */
+  readonly forks?: ForkHooks;
   /** Rejects to stop `apply` before it writes anything. */
   validate?(context: OperationContext, after: PlanInputs, fileName: string): Promise<void>;
   waitUntilReady?(context: OperationContext, file: DesiredFile, timeoutMs: number): Promise<void>;
@@ -98,6 +102,35 @@ export interface OperationHooks {
   ): readonly { readonly text: string; readonly command?: readonly string[] }[];
   /** Names the plugin's objects that depend on an object, such as 'site example.com', which prevents its removal. */
   dependents?(view: EnvView, kind: ObjectKind, name: string): readonly string[];
+}
+
+export interface ForkHooks {
+  /**
+   * Tries a project's edit on a fork, if the command or the project's setting asks for that, and otherwise returns null.
+   * Rejects if it cannot be tried. `log` takes lines for the deployment's log.
+   */
+  rehearse(
+    context: OperationContext,
+    deployment: { readonly project: string; readonly edit: Edit },
+    log: (lines: readonly string[]) => Promise<void>,
+  ): Promise<{ readonly hasPassed: boolean; readonly text: string } | null>;
+  /** Removes from a file what a fork does not get, so that it conflicts with nothing in production. */
+  forkable(file: DesiredFile): DesiredFile;
+  /** Implements `apply --fork`. */
+  start(
+    context: OperationContext,
+    request: {
+      readonly name: string;
+      readonly project: string;
+      readonly edit: Edit;
+      readonly branch?: string | undefined;
+    },
+  ): Promise<StartedFork>;
+  /** Lists the containers of a host's forks, under the names by which `logs` and `exec` reach them. */
+  instances(
+    node: NodeApi,
+    host: HostView,
+  ): readonly (InstanceFact & { readonly project: string })[];
 }
 
 /** `name`, `env` and `hostName` are null unless the user gave them. */

@@ -72,6 +72,8 @@ export interface Editing {
   readonly draft?: string | undefined;
   /** The Git commit that an applied file comes from. */
   readonly commit?: string | undefined;
+  /** Set if the command overrides the project's setting for rehearsals. */
+  readonly rehearse?: boolean | undefined;
   readonly overrideTicket?: string | undefined;
   readonly overrideEnv?: string | undefined;
   /** Lets plugins reject or extend an edit of the environment. */
@@ -82,6 +84,8 @@ export interface Editing {
     readonly started: readonly Deployment[];
     /** Throws if the edit changes data and nobody has confirmed that. `write` checks this too. */
     confirmData(edit: Edit): Promise<unknown>;
+    /** Throws if the edit fails on a fork. `write` does this too, unless it has been done. */
+    rehearse(edit: Edit): Promise<void>;
     write(edit: Edit, save: (edit: Edit) => Promise<EditReceipt>): Promise<EditReceipt>;
   };
 }

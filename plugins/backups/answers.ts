@@ -1,3 +1,4 @@
+import { type VerificationRow } from '../forks/answers.ts';
 /** The responses of the `repository` and `backup` commands. Times are in ISO 8601 format. */
 
 /** The data in a backup. */
@@ -32,6 +33,8 @@ export interface BackupRow {
 }
 
 export interface BackupList {
+  /** The projects whose backups have been verified, or are to be. */
+  readonly verifications?: readonly VerificationRow[];
   /** Newest first. */
   readonly backups: readonly BackupRow[];
   /** The repositories that could not be read. */

@@ -4,16 +4,18 @@ import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { PluginKey } from '../api.ts';
-import type { PasswordTest } from './answers.ts';
+import { type PasswordTest, type BackupRow } from './answers.ts';
 import { parseCredentials, parsePassword } from './credentials.ts';
 import { callWithSecrets } from './operations/forward.ts';
 import type { Restic, ResticOptions } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, unverifiedHost, type Location } from './schema/location.ts';
 import { lackingLast } from './tasks/identity.ts';
-import { identityOf, tasksOf } from './tasks/status.ts';
+import { identityOf, tasksOf, backupHosts, taskStates } from './tasks/status.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { callOf } from '../../daemon/commands/call.ts';
+import { type Storage } from '../../crdt/objects.ts';
+import { refuse } from '../../daemon/base/errors.ts';
 
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 
@@ -92,4 +94,52 @@ export function addRepositoryKey(
   if (!('secretValue' in password)) throw new Error('a new key needs the password itself');
   const call = callOf('repository/add-key', { name: repository, ...password });
   return callWithSecrets(context, call, mayRead);
+}
+
+export interface OpenBackup {
+  readonly row: BackupRow;
+  readonly bytes: number;
+  writeTo(directory: string, signal: AbortSignal): Promise<void>;
+}
+
+/** Finds a backup of a storage in the storage's own repository. `from` is an ID or `latest`. */
+export async function openBackup(
+  { backups, node }: { readonly backups: Backups; readonly node: NodeApi },
+  storage: Storage,
+  from: string,
+  options: ResticOptions,
+): Promise<OpenBackup> {
+  const { name, backup } = storage;
+  if (backup === undefined)
+    refuse(`${name} has no backups`, 'add a `backup` section to its `x-trellis` settings');
+  const [{ list }, { chooseBackup }, { backupBytes, writeBackup }] = await Promise.all([
+    import('./restic/actions.ts'),
+    import('./restore/target.ts'),
+    import('./restore/contents.ts'),
+  ]);
+  const restic = await backups.open(backup.repository, options);
+  const row = chooseBackup(
+    { backups: await list(restic, node, options), unreadable: [] },
+    name,
+    from,
+  );
+  return {
+    row,
+    bytes: await backupBytes(restic, row.id, options),
+    writeTo: (directory, signal) => writeBackup(restic, row, directory, { ...options, signal }),
+  };
+}
+
+/** Returns when a storage's last good backup was made, or 0, and the hosts that can read it, best first. */
+export function lastBackupOf(
+  node: NodeApi,
+  storage: Storage,
+  nowMs: number,
+): { readonly atMs: number; readonly hosts: readonly HostView[] } {
+  const state = taskStates(node, nowMs).find(
+    ({ task }) => task.kind === 'backup' && task.storage.id === storage.id,
+  );
+  if (state === undefined) return { atMs: 0, hosts: [] };
+  const identity = identityOf(node, state.task.repository);
+  return { atMs: state.goodMs, hosts: backupHosts(node, storage, identity) };
 }

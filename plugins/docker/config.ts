@@ -8,6 +8,8 @@ export const defaultDockerConfig = {
   endpoint: null as string | null,
   /** Candidate /22 subnets for the bridge network, in order of preference. If empty, a built-in list is used. */
   subnets: [] as readonly string[],
+  /** Whether the bridge network has no route to the outside. */
+  isInternal: false,
   /** The timeout for an ordinary engine call, such as list, inspect or create. */
   callTimeoutMs: 15_000,
   /** The timeout for starting a container. */

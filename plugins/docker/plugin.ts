@@ -25,7 +25,7 @@ import { removeLeftoverHelpers } from './containers/helper-containers.ts';
 import { HostPaths } from './containers/host-paths.ts';
 import { HostsFiles } from './network/hosts-files.ts';
 import { namesFile } from './images/image-names.ts';
-import { imagesOf, imageFunctions } from './images/images.ts';
+import { imagesOf, imageFunctions, type Images } from './images/images.ts';
 
 import { newestLines, outputLines } from './logs/instance-output.ts';
 import { LastExits } from './status/last-exits.ts';
@@ -81,6 +81,11 @@ export interface RunningDocker extends RunningPlugin {
   addresses(): Readonly<Record<string, string>>;
   /** Returns the bridges of the networks that services share on this host, or null until the engine has reported them. */
   sharedBridges(): readonly string[] | null;
+  /**
+   * Starts another instance of this plugin for a fork. With the IDs in its context, it has its own containers and network,
+   * which this one ignores. Both use the same images.
+   */
+  startSandbox(context: PluginContext, isInternal: boolean): Promise<RunningDocker>;
 }
 
 export const dockerKey: PluginKey<RunningDocker> = 'docker';
@@ -100,7 +105,8 @@ export function dockerPlugin(
 }
 
 interface Parts extends BaseParts {
-  readonly registry: Registry;
+  /** Null in a sandbox, which does not own its images. */
+  readonly registry: Registry | null;
   readonly containers: Containers;
   readonly observer: Observer;
   /** Returns the current desired state, or null until the first one arrives. */
@@ -114,10 +120,11 @@ async function start(
   context: PluginContext,
   config: DockerConfig,
   forwarding: () => PortForwarding | null,
+  borrowed?: Images,
 ): Promise<RunningDocker> {
   mkdirSync(context.stateDir, { recursive: true, mode: 0o700 });
   let view: DesiredView | null = null;
-  const parts = await open({ context, config, view: () => view, forwarding });
+  const parts = await open({ context, config, view: () => view, forwarding }, borrowed);
   const { engine, observer } = parts;
   listenToEngine(parts);
   observer.start();
@@ -134,6 +141,8 @@ async function start(
     formerHosts: () => parts.previousIdentity.hosts,
     addresses: () => parts.network.addresses,
     sharedBridges: () => parts.resources.networks.bridges,
+    startSandbox: (own, isInternal) =>
+      start(own, { ...config, isInternal, subnets: [] }, () => null, parts.images),
     exclusive: parts.containers.exclusive.control({
       view: () => view,
       seen: (instance) => observer.containerOf(instance),
@@ -153,7 +162,7 @@ async function start(
       return await parts.containers.reconcile(desired, signal);
     },
     stop: async () => {
-      await Promise.all([engine.stop(), parts.registry.close(), observer.settled()]);
+      await Promise.all([engine.stop(), parts.registry?.close(), observer.settled()]);
     },
     purge: (signal) => purge(parts, signal),
   };
@@ -190,21 +199,20 @@ function listenToEngine(parts: Parts): void {
 
 async function open(
   given: Pick<Parts, 'context' | 'config' | 'view' | 'forwarding'>,
+  borrowed?: Images,
 ): Promise<Parts> {
   const { context, config } = given;
   const { self, stateDir, log } = context;
   const engine = new Engine(context, config, hostFilter(self));
   const base = { ...given, engine };
-  const registry: Registry = await Registry.open({
-    ...context,
-    fetch: (hash, options) => fetchLayer(parts, hash, options),
-  });
+  const fetch: Blobs['fetch'] = (hash, options) => fetchLayer(parts, hash, options);
+  const registry = borrowed === undefined ? await Registry.open({ ...context, fetch }) : null;
   const repository = `trellis.internal/${self.clusterId.slice(0, 8)}-${self.hostId.slice(0, 4)}`;
   const network = new Network(base);
   const stores = {
     ...base,
     network,
-    images: imagesOf({ ...base, registry, repository }),
+    images: borrowed ?? imagesOf({ ...base, registry: registry!, repository }),
     volumes: new Volumes(base),
     hosts: new HostsFiles(context),
     hostPaths: new HostPaths(context),
@@ -305,7 +313,8 @@ async function collectGarbage(parts: Parts): Promise<void> {
         clusterImage?.manifest === manifest ||
         replacement?.nextImage?.clusterImage?.manifest === manifest,
     );
-  const removed = images.pulls.isBusy ? [] : await images.local.collect({ isWanted, imageIds });
+  const keepsImages = images.pulls.isBusy || parts.registry === null;
+  const removed = keepsImages ? [] : await images.local.collect({ isWanted, imageIds });
   await parts.resources.networks.keepOnly(desired());
   await parts.resources.deployed.keepOnly(desired(), paths);
   await parts.resources.networkVolumes.keepOnly(desired());
@@ -331,7 +340,7 @@ async function purge(parts: Parts, signal: AbortSignal): Promise<void> {
   await parts.resources.networks.keepOnly([]);
   await parts.resources.networkVolumes.keepOnly([]);
   await parts.network.remove();
-  await parts.images.local.purge();
+  if (parts.registry !== null) await parts.images.local.purge();
   await parts.lastExits.intended.forget();
   await parts.startOrder.written();
   await parts.trials.written();

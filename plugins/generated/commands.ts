@@ -30,6 +30,7 @@ import tokens from '../tokens/commands.ts';
 import oidc from '../oidc/commands.ts';
 import git from '../git/commands.ts';
 import updates from '../updates/commands.ts';
+import forks from '../forks/commands.ts';
 import adopt from '../adopt/commands.ts';
 import transfer from '../transfer/commands.ts';
 import variables from '../variables/commands.ts';
@@ -67,6 +68,7 @@ export const pluginCommands = [
   oidc,
   git,
   updates,
+  forks,
   adopt,
   transfer,
   variables,

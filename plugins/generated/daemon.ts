@@ -31,6 +31,7 @@ import tokens from '../tokens/daemon.ts';
 import oidc from '../oidc/daemon.ts';
 import git from '../git/daemon.ts';
 import updates from '../updates/daemon.ts';
+import forks from '../forks/daemon.ts';
 import adopt from '../adopt/daemon.ts';
 import variables from '../variables/daemon.ts';
 import promotion from '../promotion/daemon.ts';
@@ -68,6 +69,7 @@ export const daemonPlugins = [
   oidc,
   git,
   updates,
+  forks,
   adopt,
   variables,
   promotion,
@@ -106,6 +108,7 @@ export const daemonPluginOwners = [
   'oidc',
   'git',
   'updates',
+  'forks',
   'adopt',
   'variables',
   'promotion',

@@ -24,6 +24,7 @@ import permissions from '../permissions/hooks.ts';
 import deployments from '../deployments/hooks.ts';
 import git from '../git/hooks.ts';
 import updates from '../updates/hooks.ts';
+import forks from '../forks/hooks.ts';
 import adopt from '../adopt/hooks.ts';
 import promotion from '../promotion/hooks.ts';
 
@@ -53,6 +54,7 @@ export const operationHooks = [
   deployments,
   git,
   updates,
+  forks,
   adopt,
   promotion,
 ] as const;
@@ -83,6 +85,7 @@ export const operationHookOwners = [
   'deployments',
   'git',
   'updates',
+  'forks',
   'adopt',
   'promotion',
 ];

@@ -21,6 +21,7 @@ import permissions from '../permissions/schema.ts';
 import oidc from '../oidc/schema.ts';
 import git from '../git/schema.ts';
 import updates from '../updates/schema.ts';
+import forks from '../forks/schema.ts';
 import variables from '../variables/schema.ts';
 import promotion from '../promotion/schema.ts';
 
@@ -47,6 +48,7 @@ export const pluginSchemas = [
   oidc,
   git,
   updates,
+  forks,
   variables,
   promotion,
 ] as const;

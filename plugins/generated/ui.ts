@@ -22,6 +22,7 @@ import tokens from '../tokens/ui.ts';
 import oidc from '../oidc/ui.ts';
 import git from '../git/ui.ts';
 import updates from '../updates/ui.ts';
+import forks from '../forks/ui.ts';
 import adopt from '../adopt/ui.ts';
 import promotion from '../promotion/ui.ts';
 
@@ -49,6 +50,7 @@ export const pluginPages = [
   oidc,
   git,
   updates,
+  forks,
   adopt,
   promotion,
 ] as const;

@@ -33,14 +33,14 @@ interface Checkout {
   readonly socket: string;
   readonly token: string;
   readonly signal: AbortSignal;
-  /** The flags that limit builds. */
-  readonly limits: readonly string[];
+  /** More flags for `apply`, such as those that limit builds. */
+  readonly flags: readonly string[];
 }
 
-/** Returns once the configuration has changed, or the deployment is held. Throws BadCommit unless the obstacle is temporary. */
+/** Returns once the configuration has changed, or the deployment is recorded as held or failed. Throws BadCommit unless the obstacle is temporary. */
 export async function applyCommit(
-  { project, source }: GitProject,
-  { directory, stateDir, commit, socket, token, signal, limits }: Checkout,
+  { project, source }: Pick<GitProject, 'project' | 'source'>,
+  { directory, stateDir, commit, socket, token, signal, flags }: Checkout,
 ): Promise<void> {
   const tree = join(directory, 'tree');
   const missing = [...source.paths, ...source.envFiles].find(
@@ -56,7 +56,7 @@ export async function applyCommit(
     ...source.profiles.map((name) => `--profile=${name}`),
     ...(source.role === null ? [] : [`--role=${source.role}`]),
     ...(source.localImages ? ['--local-images'] : []),
-    ...limits,
+    ...flags,
     // Drift has been ruled out, so `--overwrite` only replaces what an undone deployment has restored.
     ...'--prune --overwrite --keep-secrets --yes --json'.split(' '),
   ];
@@ -81,7 +81,7 @@ export async function applyCommit(
     const reason = `\`trellis apply\` did not finish: ${stderr.trim().slice(-200) || `exit code ${code}`}`;
     throw code === null ? new BadCommit(reason) : new Error(reason);
   }
-  if (error.code === 'DEPLOYMENT_HELD') return;
+  if (error.code === 'DEPLOYMENT_HELD' || error.code === 'REHEARSAL_FAILED') return;
   const text = describeError(error, source).replaceAll(`${tree}/`, '').replaceAll(tree, '.');
   throw temporaryCodes.has(error.code) || error.details['isTemporary'] === true
     ? new Error(text)

@@ -185,8 +185,8 @@ export class Poller {
         await log.send({ isQueued: false, commit, ...remote.lastCommit });
         if (log.error !== null) throw asClusterError(log.error);
         const stateDir = store.pluginDir('git');
-        const limits = limitFlags(this.#node.envView());
-        await applyCommit(git, { directory, stateDir, commit, socket, token, signal, limits });
+        const flags = limitFlags(this.#node.envView());
+        await applyCommit(git, { directory, stateDir, commit, socket, token, signal, flags });
       });
     } catch (cause) {
       if (!(cause instanceof BadCommit)) throw cause;

@@ -109,6 +109,15 @@ export class Remote {
     );
   }
 
+  /** Returns the commit of every branch, by name. */
+  async heads(): Promise<ReadonlyMap<string, string>> {
+    const args = ['git', 'ls-remote', '--heads', '--', this.#options.source.url];
+    const lines = this.#output(await this.#run(args, listMsMax)).matchAll(
+      /^([0-9a-f]{40,64})\trefs\/heads\/(\S+)$/gm,
+    );
+    return new Map(lines.map(([, commit = '', branch = '']) => [branch, commit]));
+  }
+
   /** Writes the files of the branch and its submodules to DIRECTORY/tree, and returns their commit, which can be newer than `head`. */
   async checkOut(directory: string, head: string, limits = repositoryLimits): Promise<string> {
     const { url } = this.#options.source;

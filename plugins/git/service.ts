@@ -1,9 +1,14 @@
-/** What the git plugin offers to the restore of a cluster. */
+/** What the git plugin offers to previews, and to the restore of a cluster. */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { recordPuts } from './schema.ts';
 import { fingerprintOf, isBuiltImage } from './drift.ts';
 import { randomToken } from '../../daemon/trust/text-forms.ts';
+
+export { applyCommit } from './apply-commit.ts';
+export { limitFlags } from './build-limits.ts';
+export { BadCommit, Remote } from './remote.ts';
+export { findGitProject, gitTopic } from './status.ts';
 
 /** Requests a deployment of each project whose built images were not in the backup. Their absence is not drift. */
 export function rebuildPuts(view: EnvView): readonly LeafPut[] {

@@ -23,6 +23,7 @@ import { usableBlobs } from '../../daemon/operations/desired/uploads.ts';
 import { forbidden } from '../../daemon/operations/environments/access.ts';
 import { instancesOf } from '../../daemon/health/state/host-rows.ts';
 import { serviceNamed, servicesOfProject } from '../../daemon/operations/services/named-service.ts';
+import { forkHooks } from '../../daemon/operations/forks.ts';
 
 const planWaitMs = 5_000;
 
@@ -84,7 +85,15 @@ export class Limits {
       ...[typed ?? []].flat(),
       ...running.flatMap((one) => ([typed, instance].includes(one.instance) ? one.service : [])),
     ];
-    for (const name of names) this.object('service', name);
+    const forked = this.node
+      .hosts()
+      .flatMap((host) => forkHooks()?.instances(this.node, host) ?? []);
+    for (const name of names) {
+      // The name of a fork's service does not show whose data it has.
+      const copies = forked.filter((one) => one.service === name || one.instance === name);
+      for (const copy of copies) this.project(copy.project);
+      if (copies.length === 0) this.object('service', name);
+    }
   }
 
   image(name: string): void {

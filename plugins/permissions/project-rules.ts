@@ -251,6 +251,16 @@ const ofData: typeof ofDeployment = {
         storage: rows('storage', 'name').filter(limits, one.storage),
       })),
   },
+  'project/fork': project,
+  'project/forks': {
+    filter: ({ scope }, all) => all.filter((one) => scope.projects.includes(one.project)),
+  },
+  'project/rehearse': project,
+  'project/fork-settings': rows('project', 'project'),
+  // These two check the project themselves, because the token of previews is limited to another name.
+  'project/start-fork': step,
+  'project/remove-fork': open,
+  'backup/verify': project,
   'backup/run': named('storage', 'storage'),
   'backup/resume': named('storage', 'storage'),
   'backup/restore': named('storage', 'name', 'as'),
@@ -258,6 +268,9 @@ const ofData: typeof ofDeployment = {
   'backup/ls': {
     filter: ({ scope }, list) => ({
       ...list,
+      ...(list.verifications && {
+        verifications: list.verifications.filter((one) => scope.projects.includes(one.project)),
+      }),
       backups: list.backups.filter((one) => scope.owns('storage', one.storage ?? '')),
     }),
   },

@@ -10,5 +10,5 @@ export function bridgeNameOf(self: {
 }
 
 export function isContainerBridge(name: string): boolean {
-  return /^(docker0|(br|tr)-[0-9a-f]{12})$/.test(name);
+  return /^(docker0|(br|tr)-[0-9a-f]{12}|tr-fork[0-9a-f]{8})$/.test(name);
 }

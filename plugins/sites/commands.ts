@@ -102,6 +102,9 @@ const addFlags = [
     "Allow only clients from this network (repeatable; 'none' removes the allowlist)",
     { ...word, countMax: 1_000 },
   ),
+  booleanFlag('forks', 'Route each subdomain of a wildcard to the preview or fork of that name', {
+    isOptional: true,
+  }),
   booleanFlag('sticky', 'Enable sticky sessions, which keep each client on the same host', {
     isOptional: true,
   }),

@@ -1,13 +1,14 @@
 /** What the sites plugin offers to other plugins. */
 import type { HostId } from '../../crdt/ids.ts';
 import { memoized } from '../../crdt/memoized.ts';
-import type { PlanInputs } from '../../crdt/plan.ts';
+import { type PlanInputs } from '../../crdt/plan.ts';
 import { orderingHosts } from './certificates/status.ts';
 import type { PluginKey } from '../api.ts';
 import { balancerTopic } from './schema/balancer-fact.ts';
 import { balancersOf, resolveSites, type ResolvedSite } from './schema/resolve.ts';
-import type { SiteSettings } from './schema/site.ts';
+import { type SiteSettings, type Site } from './schema/site.ts';
 import { namesInPlan } from './dns/status.ts';
+import { type Service } from '../../crdt/objects.ts';
 
 /**
  * The DNS hook runs as root, and any operator can change a secret. Too many variables make a program load code (PATH,
@@ -65,4 +66,13 @@ export const requestCounts: PluginKey<{
 /** Lists the sites of a service, each with the role of its load balancers. */
 export function sitesOf(inputs: PlanInputs, service: string): readonly ResolvedSite[] {
   return resolveSites(inputs).filter(({ site }) => site.service === service);
+}
+
+/** Returns the sites that route to forks, with the service and container port of each. */
+export function sitesOfForks(
+  inputs: PlanInputs,
+): readonly { readonly site: Site; readonly service: Service; readonly port: number }[] {
+  return resolveSites(inputs).flatMap(({ site, service, forkPort }) =>
+    service !== null && forkPort !== undefined ? { site, service, port: forkPort.container } : [],
+  );
 }

@@ -1,4 +1,4 @@
-/** What the storage plugin offers to the backups plugin. */
+/** What the storage plugin offers to the plugins for backups and forks. */
 import { dirname } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
@@ -31,9 +31,11 @@ import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
 import { instanceRows } from '../../daemon/health/state/host-rows.ts';
 
 export type { StorageView } from './host/backup-view.ts';
+export { fillForkDirectory, removeForkData, type ForkDataRequest } from './host/fork-data.ts';
+export { findReadable } from './operations/find-quarantined.ts';
 export type { KeptData } from './host/replicator.ts';
 
-export const storageDataKey: PluginKey<Pick<RunningStorage, 'withView' | 'replaceData'>> =
+export const storageDataKey: PluginKey<Pick<RunningStorage, 'withView' | 'replaceData' | 'fork'>> =
   storageKey;
 
 /**

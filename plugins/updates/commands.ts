@@ -8,6 +8,7 @@ import {
   readOnlyAccess,
   stringFlag,
   waitTimeLimitMs,
+  rehearseFlags,
 } from '../../daemon/commands/flags.ts';
 import { recordTable } from '../../daemon/commands/layout.ts';
 import {
@@ -47,6 +48,7 @@ export default section('services', {
     flags: [
       noSnapshotFlag,
       { ...dryRunFlag, view: updatePreview },
+      ...rehearseFlags,
       booleanFlag('force', 'Also update images that may have another major version or origin'),
     ],
     examples: ['trellis image update shop'],

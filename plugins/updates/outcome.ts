@@ -8,6 +8,7 @@ import { announce } from '../notifications/service.ts';
 import { envDoc, type NodeApi } from '../../daemon/node-api.ts';
 import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
 import { logCommand, restoreAdvice } from '../../daemon/answers/deployment.ts';
+import { editDocument } from '../../daemon/operations/edit-document.ts';
 
 const rejectedMax = 50;
 
@@ -38,9 +39,30 @@ export function deploymentPuts(
 ): readonly LeafPut[] {
   if (edit === undefined || (trigger !== 'rollback' && result?.state !== 'undoing')) return [];
   const node = nodeOf(context);
-  const left = imagesOf(node.envView(), project).difference(
-    imagesOf(viewAfter(node, edit.puts), project),
-  );
+  return rejectionPuts(node, project, { from: node.envView(), to: viewAfter(node, edit.puts) });
+}
+
+/** Keeps automatic updates from trying the images of an edit again. */
+export async function rejectImages(
+  context: OperationContext,
+  project: string,
+  edit: Edit,
+): Promise<void> {
+  const node = nodeOf(context);
+  const puts = rejectionPuts(node, project, {
+    from: viewAfter(node, edit.puts),
+    to: node.envView(),
+  });
+  const message = `reject the new images of ${project}`;
+  await editDocument({ ...context, editing: undefined }, { message, puts });
+}
+
+function rejectionPuts(
+  node: NodeApi,
+  project: string,
+  { from, to }: Readonly<Record<'from' | 'to', EnvView>>,
+): readonly LeafPut[] {
+  const left = imagesOf(from, project).difference(imagesOf(to, project));
   const value = [...new Set([...rejectedImages(node, project), ...left])].slice(-rejectedMax);
   return left.size === 0 ? [] : [{ object: 'settings', pointer: pointerFor(project), value }];
 }

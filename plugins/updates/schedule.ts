@@ -123,7 +123,9 @@ async function update(
     }
     return answer.updated.length > 0 ? '' : answer.skipped.join('; ');
   }).catch((error: unknown) =>
-    ['DEPLOYMENT_HELD', 'DEPLOYMENT_FAILED'].includes(asClusterError(error).code)
+    ['DEPLOYMENT_HELD', 'DEPLOYMENT_FAILED', 'REHEARSAL_FAILED'].includes(
+      asClusterError(error).code,
+    )
       ? ''
       : reasonOf(error),
   );

@@ -5,13 +5,13 @@ import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError, reasonOf, refuse } from '../../daemon/base/errors.ts';
+import { ClusterError, reasonOf, refuse, asClusterError } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { warningMark } from '../../daemon/answers/wire.ts';
 import type { OutdatedRow, UpdateAnswer } from './answers.ts';
 import { registryHost } from './outdated.ts';
 import { declaredMajors, hasVersionTag } from './versions.ts';
-import { describeFailure, rejectedImages } from './outcome.ts';
+import { describeFailure, rejectedImages, rejectImages } from './outcome.ts';
 import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 import { tryDocument } from '../../daemon/operations/edit-document.ts';
 import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
@@ -54,7 +54,14 @@ export async function updateImages(
   tryDocument(context, edit);
   // The call is repeated for each confirmation, so ask before taking a snapshot.
   const { deploying, review } = context.editing!;
-  if (!given.dryRun) await deploying.confirmData(review(edit));
+  if (!given.dryRun) {
+    await deploying.confirmData(review(edit));
+    await deploying.rehearse(edit).catch(async (error: unknown) => {
+      if (asClusterError(error).code === 'REHEARSAL_FAILED')
+        await rejectImages(context, project, edit);
+      throw error;
+    });
+  }
   const snapshot = given.noSnapshot ? null : await takeSnapshot(context, project, given.dryRun);
   deploying.details.snapshot = snapshot;
   deploying.details.warnings.push(...skipped);

@@ -93,6 +93,11 @@ export const backups = {
     meaning: 'The last [backup](backups.md) failed, or removing old ones failed six times in a row',
     remedy: '`trellis backup run`',
   },
+  'backup-unverified': {
+    severity: 'alarm',
+    meaning: 'The services of a project did not start on its [backup](forks.md#verifying-backups)',
+    remedy: '`trellis backup verify`',
+  },
   'backup-overdue': {
     severity: 'warn',
     // After an outage, a missed run starts within seconds.

@@ -11,6 +11,8 @@ export async function withBuildLog<T>(
   params: Params,
   build: (run: Run) => Promise<T>,
 ): Promise<T> {
+  // A fork is not a deployment.
+  if (params['fork'] !== undefined) return await build(run);
   const env = run.params['env'] as string | undefined;
   const log = new BuildLog(run.client, {
     project: String(params['source']),

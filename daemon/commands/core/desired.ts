@@ -19,6 +19,7 @@ import {
   waitFlags,
   watchFlag,
   edits,
+  rehearseFlags,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import {
@@ -176,6 +177,11 @@ export const desiredCommands = section('desired state', {
       serviceTimeoutFlag,
       expectedPlanParam,
       ...labelFlags,
+      ...rehearseFlags,
+      stringFlag('fork', 'NAME', 'Run the file in a fork of the project, and deploy nothing', {
+        isName: true,
+      }),
+      stringFlag('branch', 'NAME', 'With --fork, the Git branch of a preview', { max: 200 }),
       stringFlag('commit', 'HASH', 'Show this Git commit in the history', {
         pattern: [/^[0-9a-f]{7,64}$/, 'must be the hash of a commit'],
       }),

@@ -1,5 +1,10 @@
 /** Formats the output of `apply`, `diff`, `plan` and `conflicts`. */
-import type { ApplyAnswer, DiffAnswer, FieldChange } from '../../answers/desired.ts';
+import {
+  type ApplyAnswer,
+  type DiffAnswer,
+  type FieldChange,
+  type StartedFork,
+} from '../../answers/desired.ts';
 import type { ConflictRow } from '../../answers/history.ts';
 import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../answers/edit.ts';
 import { inFileSyntax, formatUndoChange } from './format-change.ts';
@@ -20,11 +25,13 @@ import { count, listed, firstOf } from '../../../crdt/listed.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { camelCase } from '../lookup.ts';
+import { utcSecond } from '../../base/timestamps.ts';
 
 const valueCharsMax = 60;
 const briefChangesMax = 10;
 
 export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext): string {
+  if (answer.fork !== undefined) return forkReport(answer.fork);
   const isBrief = isProjectReport(answer) && params['verbose'] !== true;
   const data = isBrief
     ? { ...briefNotes(answer), plan: answer.plan && projectPlan(answer.plan, answer.outline) }
@@ -325,4 +332,14 @@ function differenceLines(
 ): string[] {
   const lines = differences.map((difference) => `- ${describeDifference(difference)}`);
   return lines.length === 0 ? [] : ['', style.bold('Differences from Docker Compose:'), ...lines];
+}
+
+export function forkReport(fork: StartedFork): string {
+  const { name, project, host, data, services, urls, expiresAt } = fork;
+  return [
+    `started fork ${name} on ${host} with ${data}; ${project} is unchanged`,
+    `services: ${services.join(', ')}; reach them with \`trellis exec\`, \`logs\`, \`cp\` and \`forward\``,
+    ...urls,
+    `${expiresAt === null ? 'to remove it' : `it expires at ${utcSecond(Date.parse(expiresAt))}; to remove it earlier`}, run \`trellis project fork ${project} --rm ${name}\``,
+  ].join('\n');
 }

@@ -15,9 +15,9 @@ import type { EditReceipt } from '../../node-api.ts';
 import { editDocument } from '../edit-document.ts';
 import { nodeOf, type DeploymentDetails, type OperationContext } from '../operation.ts';
 import { warningMark } from '../../answers/wire.ts';
-import { Builds } from './builds.ts';
+import { Builds, type Build } from './builds.ts';
 import { dataChangesOf, ticketOf, type DataChange } from './data-changes.ts';
-import { confirmCommand } from '../../answers/deployment.ts';
+import { confirmCommand, logCommand } from '../../answers/deployment.ts';
 import type { DeploymentLogs } from './deployment-log.ts';
 import { observedState } from './deployment-rows.ts';
 import {
@@ -30,6 +30,7 @@ import {
   titleOf,
 } from './deployments.ts';
 import { deployedBy, newDeployment, planOf, triggerOf } from './new-deployment.ts';
+import { forkHooks } from '../forks.ts';
 
 const errorCharsMax = 1_500;
 
@@ -121,6 +122,8 @@ export class Deploying {
   /** Set if the command is the automatic undo of a deployment. */
   readonly #undone: Deployment | undefined;
   readonly #shown = new Set<string>();
+  /** The result of each project's rehearsal, and its output that is not in a log yet. */
+  readonly #rehearsals = new Map<string, { result: string[]; readonly output: string[] }>();
 
   constructor(deployer: Deployer, context: OperationContext, hash: unknown) {
     [this.#deployer, this.#context] = [deployer, context];
@@ -171,27 +174,63 @@ export class Deploying {
     }
   }
 
+  /** Throws REHEARSAL_FAILED, after recording the deployment as failed. */
+  async rehearse(edit: Edit): Promise<void> {
+    const context = this.#context;
+    const isEdit = ['edit', 'rollback'].includes(triggerOf(context));
+    if (isEdit || context.editing?.draft !== undefined) return;
+    for (const [project, services] of deployedBy(nodeOf(context), edit)) {
+      if (this.#rehearsals.has(project) || services.length === 0) continue;
+      const rehearsal = { result: [] as string[], output: [] as string[] };
+      this.#rehearsals.set(project, rehearsal);
+      const log = async (lines: readonly string[]): Promise<void> => {
+        if (this.#buildOf(project) === undefined) rehearsal.output.push(...lines);
+        else
+          await this.#deployer.builds.report(context, project, { isNew: false, lines, source: {} });
+      };
+      const outcome = await forkHooks()?.rehearse(context, { project, edit }, log);
+      if (outcome == null) continue;
+      if (outcome.hasPassed) rehearsal.result = [outcome.text];
+      else await this.#failRehearsal(this.#recordOf(edit, project, { services })[0], outcome.text);
+    }
+  }
+
+  async #failRehearsal(deployment: Deployment, error: string): Promise<never> {
+    const context = this.#context;
+    await this.#deployer.log(context, deployment, this.#rehearsals.get(deployment.project)!.output);
+    await this.#deployer.save(context, withResult(context, deployment, 'failed', error));
+    throw new ClusterError('REHEARSAL_FAILED', {
+      reason: `${titleOf(deployment)} was stopped, and production is unchanged: ${error}`,
+      todo: `see \`${logCommand(deployment)}\``,
+    });
+  }
+
+  #buildOf(project: string): Build | undefined {
+    const isApply = this.#context.editing?.call === 'desired/apply';
+    return isApply ? this.#deployer.builds.find(this.#context, project) : undefined;
+  }
+
   /** Returns a new record, and its first lines for the log, which has no limit on their number. */
   #recordOf(edit: Edit, project: string, fields: Partial<Deployment>): [Deployment, string[]] {
     const context = this.#context;
     const { plan, warnings } = planOf(nodeOf(context), edit, fields.services ?? []);
-    const isApply = context.editing?.call === 'desired/apply';
-    const build = isApply ? this.#deployer.builds.find(context, project) : undefined;
+    const { result = [], output = [] } = this.#rehearsals.get(project) ?? {};
     const { data, ...details } = this.details;
     const all = {
       ...details,
       ...fields,
-      plan: data?.plan ?? plan,
+      plan: data?.plan ?? [...result, ...plan],
       message: edit.message,
       warnings: [...new Set([...this.details.warnings, ...warnings])],
     };
-    const deployment = newDeployment(context, project, build, all);
-    return [deployment, describe(deployment, { ...deployment, ...all })];
+    const deployment = newDeployment(context, project, this.#buildOf(project), all);
+    return [deployment, [...output, ...describe(deployment, { ...deployment, ...all })]];
   }
 
   async write(edit: Edit, save: (edit: Edit) => Promise<EditReceipt>): Promise<EditReceipt> {
     const [context, node] = [this.#context, nodeOf(this.#context)];
     const changes = await this.confirmData(edit);
+    await this.rehearse(edit);
     const dataChanges = changes.map(({ text }) => text);
     const saveWith = async (puts: readonly LeafPut[]): Promise<EditReceipt> => {
       const receipt = await save(

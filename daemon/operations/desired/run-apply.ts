@@ -65,6 +65,7 @@ import { refuse } from '../../base/errors.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { propose, withPrivileges } from '../../health/plans/proposal.ts';
+import { forkHooks } from '../forks.ts';
 
 interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
   readonly noPlan?: boolean;
@@ -72,6 +73,8 @@ interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
   readonly looks?: PullPolicies | undefined;
   readonly uploaded?: Readonly<Record<string, string>> | undefined;
   readonly pull?: boolean;
+  readonly fork?: string | undefined;
+  readonly branch?: string | undefined;
   readonly notes?: readonly string[] | undefined;
 }
 
@@ -82,7 +85,8 @@ export async function applyDesiredState(
 ): Promise<ApplyAnswer> {
   const node = nodeOf(context, given);
   if (!given.dryRun) sessionOf(context, 'apply');
-  const file = await parse(context, node, given);
+  const parsed = await parse(context, node, given);
+  const file = given.fork === undefined ? parsed : forkHooks()!.forkable(parsed);
   const was = await parseOriginalText(context, node, given);
   return await applyParsed(context, given, { file, was, ...options });
 }
@@ -152,6 +156,12 @@ export async function applyParsed(
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
+  if (given.fork !== undefined) {
+    await write();
+    const { fork: name, source: project = '', branch } = given;
+    const request = { name, project, branch, edit: { ...fresh.edit, puts } };
+    return { ...answer, changed: 0, plan: null, fork: await forkHooks()!.start(context, request) };
+  }
   if (!given.noPlan) reportWarnings(context, { ...relevant, ...survival });
   const next = given.noPlan ? null : proposal.inputs;
   const contents = { ...report, set: given.set, images: brought.images };

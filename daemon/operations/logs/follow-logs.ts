@@ -12,6 +12,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { instancesOf } from '../../health/state/host-rows.ts';
 import { selfHost } from '../../member/self.ts';
+import { reachableInstances } from '../forks.ts';
 
 /** The polling interval. The status that a host publishes lags slightly behind its container engine. */
 const pollMs = 250;
@@ -55,9 +56,7 @@ async function nextRun(
   const readMs = context.clock.wallMs();
   while (!context.signal.aborted) {
     const node = nodeOf(context);
-    const fact = instancesOf(node, selfHost(node)).instances.find(
-      (one) => one.instance === instance,
-    );
+    const fact = reachableInstances(node, selfHost(node)).find((one) => one.instance === instance);
     if (fact === undefined) return null;
     const { containerId } = fact;
     // Check even if the container is not running, because it may have started and exited since the last poll.

@@ -10,7 +10,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn } from '../find-host.ts';
 import { nodeOf } from '../operation.ts';
-import { instancesOf } from '../../health/state/host-rows.ts';
+import { reachableInstances } from '../forks.ts';
 import { hostNames } from '../../member/host-names.ts';
 import { knownRuns } from '../../exclusive/jobs/runs.ts';
 import {
@@ -110,8 +110,9 @@ function liveInstancesOf(node: NodeApi, given: InstanceSelector, isPast = false)
 function selectedOn(node: NodeApi, host: HostView, given: InstanceSelector): LogSource[] {
   const isSelected = ({ service, instance }: InstanceFact): boolean =>
     given.services.includes(service) && (given.instance ?? instance) === instance;
-  const { instances } = instancesOf(node, host);
-  return instances.filter(isSelected).map((fact) => ({ host, fact }));
+  return reachableInstances(node, host)
+    .filter(isSelected)
+    .map((fact) => ({ host, fact }));
 }
 
 /** Like `liveInstancesOf`, but throws NOT_FOUND if there are no instances. */
@@ -442,7 +443,7 @@ function localInstance(
   isPast = false,
 ): { node: NodeApi; runtime: ContainerRuntime; fact: InstanceFact } {
   const node = nodeOf(context);
-  const fact = instancesOf(node, selfHost(node)).instances.find(
+  const fact = reachableInstances(node, selfHost(node)).find(
     (one) => one.instance === instance && (one.containerId !== '' || isPast),
   );
   if (fact === undefined) throw notFound('instance', instance, 'trellis ps');
@@ -495,7 +496,7 @@ function withNamedInstance<T extends Pick<ServiceLogsParams, 'service' | 'instan
   const name = asked.service;
   if (name === undefined || asked.instance !== undefined) return asked;
   if (node.envView().services.has(serviceNamed(node, name))) return asked;
-  const all = node.hosts().flatMap((host) => instancesOf(node, host).instances);
+  const all = node.hosts().flatMap((host) => reachableInstances(node, host));
   const service = all.find(({ instance }) => instance === name)?.service;
   return service === undefined ? asked : { ...asked, service, instance: name };
 }

@@ -76,7 +76,10 @@ export function backupText(made: BackupResult, { style }: ViewContext): string {
   ].join('\n');
 }
 
-export function backupTable({ backups, unreadable }: BackupList, { style }: ViewContext): string {
+export function backupTable(
+  { backups, unreadable, verifications = [] }: BackupList,
+  { style }: ViewContext,
+): string {
   const rows = backups.map(({ id, storage, at, repository, isOwn, cluster, env, data }) => ({
     ID: id,
     STORAGE: storage ?? '(cluster)',
@@ -87,5 +90,9 @@ export function backupTable({ backups, unreadable }: BackupList, { style }: View
     'MADE BY': isOwn ? 'this cluster' : `cluster ${cluster.slice(0, 8)}, environment ${env}`,
   }));
   const errors = unreadable.map(({ reason }) => style.bad(reason)).join('\n');
-  return paragraphs(recordTable(rows, style), errors) || 'no backups';
+  const verified = verifications.flatMap(({ project, verifiedAt, error }) => [
+    `${project}: ${verifiedAt === null ? 'no backup has been verified yet' : `last verified at ${time(verifiedAt)}`}`,
+    ...(error === null ? [] : [style.bad(`${project}: the last verification failed: ${error}`)]),
+  ]);
+  return paragraphs(recordTable(rows, style), verified.join('\n'), errors) || 'no backups';
 }

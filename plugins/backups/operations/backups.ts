@@ -30,6 +30,7 @@ import { selfHost } from '../../../daemon/member/self.ts';
 import { pollUntil } from '../../../daemon/operations/until.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { notFound } from '../../../daemon/base/only-match.ts';
+import { verificationRow } from '../../forks/service.ts';
 
 const listingsMax = 8;
 
@@ -57,7 +58,15 @@ export function backupOperations(tools: HostTools): readonly Operation[] {
   return [
     handle(commands['backup run'], (context, given) => run(context, tools, given)),
     handle(commands['backup resume'], (context, given) => resume(context, tools, given)),
-    handle(commands['backup ls'], (context, given) => list(context, tools, listings, given)),
+    handle(commands['backup ls'], async (context, given) => {
+      const found = await list(context, tools, listings, given);
+      const node = nodeOf(context, given);
+      const verifications = [...node.envView().storage.values()]
+        .filter(({ name, backup }) => backup !== undefined && name === (given.storage ?? name))
+        .map((storage) => verificationRow(node, storage))
+        .filter(({ everyMs, verifiedAt, error }) => (everyMs ?? verifiedAt ?? error) !== null);
+      return verifications.length === 0 || given.here ? found : { ...found, verifications };
+    }),
     handle(commands['backup check'], async (context, { name, readData, here, env }) => {
       const task = await checkTask(context, env, name);
       const identity = identityOf(nodeOf(context, { env }), task.repository);

@@ -1,12 +1,11 @@
 /** Downloads a backup on the host that receives it, and has the storage plugin swap it in. */
-import { chmod, chown } from 'node:fs/promises';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { replicateReplaced, storageDataKey, type KeptData } from '../../storage/service.ts';
-import { list, restoreTo } from '../restic/actions.ts';
+import { list } from '../restic/actions.ts';
 import { backupsKey } from '../service.ts';
 import { agentKey } from '../tasks/agent.ts';
 import { pauseOf } from '../tasks/status.ts';
@@ -18,6 +17,7 @@ import { reportStep } from '../../../daemon/operations/progress.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 import { forbidden } from '../../../daemon/operations/environments/access.ts';
+import { backupBytes, writeBackup } from './contents.ts';
 
 const progressIntervalMs = 2_000;
 
@@ -37,8 +37,7 @@ export async function download(
     );
   assertReplaceable(node, storage);
   const restic = await tools.plugin(backupsKey).open(given.repository, { signal, progress });
-  const stats = await restic.run(['stats', '--no-lock', '--json', given.id], { signal, progress });
-  const { total_size: bytes } = JSON.parse(stats) as { total_size: number };
+  const bytes = await backupBytes(restic, given.id, { signal, progress });
   const mayBeCopy = isAwaitingRestore(storage) || pauseOf(node, storage) === 'copy';
   const backups = mayBeCopy || context.scope ? await list(restic, node, { signal, progress }) : [];
   const origin = backups.find((one) => given.id.startsWith(one.id))?.storage ?? '';
@@ -49,12 +48,7 @@ export async function download(
   const fill = async (directory: string, stop: AbortSignal): Promise<void> => {
     progress(`downloading backup ${given.id} (${formatBytes(bytes)})`);
     using _reports = reportProgress(context, directory, bytes);
-    await restoreTo(restic, given.id, directory, { signal: stop, progress });
-    if (given.root === undefined) return;
-    // restic does not store the owner and mode of the top directory.
-    const [uid, gid, mode = ''] = given.root.split(':');
-    await chown(directory, Number(uid), Number(gid));
-    await chmod(directory, Number.parseInt(mode, 8));
+    await writeBackup(restic, given, directory, { signal: stop, progress });
   };
   let isSwapping = false;
   const beforeSwap = (): void => {

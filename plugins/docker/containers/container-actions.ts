@@ -197,6 +197,7 @@ export class ContainerActions {
       ({ id, state }) => state !== 'running' && [...joined.values()].includes(id),
     );
     const complete = await resources.complete(instance, imageId);
+    const cgroup = instance.exclusive?.gate ?? instance.sandbox?.cgroup;
     const made = createOptions(complete, {
       view,
       network: network.name,
@@ -208,9 +209,7 @@ export class ContainerActions {
       ...(place === instance.instance ? {} : { key: place }),
       imageId,
       cgroupParent:
-        instance.exclusive === undefined
-          ? null
-          : cgroupParentOf(instance.exclusive.gate, await engine.cgroupDriver()),
+        cgroup === undefined ? null : cgroupParentOf(cgroup, await engine.cgroupDriver()),
       forwarding: this.#parts.forwarding(),
     });
     return { options: await volumes.complete(instance, made, imageId), isAhead };

@@ -7,7 +7,7 @@ import { DeployedFiles } from '../volumes/deployed-files.ts';
 import { MountedFiles } from '../volumes/mounted-files.ts';
 import {
   findExposedPool,
-  findUnsafeLink,
+  findUnsafeMount,
   hostMounts,
   missingResourceError,
   provideTodo,
@@ -92,8 +92,11 @@ export class ContainerResources {
     const allowed = this.#parts.context.allowedPaths?.();
     const own = hostMounts(instance.settings);
     const detour =
-      (await findUnsafeLink([...(instance.mounts ?? []), ...own], allowed, project?.name)) ??
-      (await findExposedPool(own, allowed));
+      (await findUnsafeMount(
+        this.#parts.context,
+        [...(instance.mounts ?? []), ...own],
+        project?.name,
+      )) ?? (await findExposedPool(own, allowed));
     if (detour !== null) throw conflict(`${this.networks.hostName} ${detour}`, provideTodo);
     const { exclusive } = instance;
     await this.#parts.labels.keep([

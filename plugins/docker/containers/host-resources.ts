@@ -13,7 +13,7 @@ import {
   isAllowedPath,
   isSystemPath,
 } from '../../../crdt/privileges/host-paths.ts';
-import { PluginError, type DesiredMount } from '../../api.ts';
+import { PluginError, type DesiredMount, type PluginContext } from '../../api.ts';
 import { isInContainer } from '../../../daemon/system/container.ts';
 import { reasonOf } from '../engine/errors.ts';
 import type { StartProblem } from '../../../crdt/reason.ts';
@@ -117,6 +117,21 @@ export async function findUnsafeLink(
       return `${refusal} is outside its storage`;
     if (await escapesThroughLink(source, resolveLinks, allowed, project))
       return `${refusal} belongs to the system or another project, or is outside paths.allow`;
+  }
+  return null;
+}
+
+/** Like `findUnsafeLink`, with the rules of the plugin's context. A fork's directory may be below a system path. */
+export async function findUnsafeMount(
+  { mountRoot, allowedPaths }: Pick<PluginContext, 'mountRoot' | 'allowedPaths'>,
+  mounts: readonly DesiredMount[],
+  project?: string,
+): Promise<string | null> {
+  if (mountRoot === undefined) return await findUnsafeLink(mounts, allowedPaths?.(), project);
+  for (const { source } of mounts.filter((one) => isAtOrBelow(one.source, mountRoot))) {
+    const real = await resolveLinks(source);
+    if (!isAtOrBelow(real, mountRoot))
+      return `refuses to mount ${source}: it resolves to ${real}, which is outside the fork`;
   }
   return null;
 }

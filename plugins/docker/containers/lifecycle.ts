@@ -133,7 +133,9 @@ export class Lifecycle {
     options: ContainerCreateOptions,
   ): Promise<string> {
     const { Image: imageId = '' } = options;
-    const name = await this.#parts.images.names.nameFor(instance.image, imageId);
+    // A fork must not move a tag to a version that is not deployed.
+    const { names } = this.#parts.images;
+    const name = instance.sandbox ? null : await names.nameFor(instance.image, imageId);
     if (name === null) return await this.#createFromImage(imageId, options);
     try {
       const id = await this.#createFromImage(name, options);

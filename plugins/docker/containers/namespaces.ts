@@ -38,7 +38,7 @@ type NetworkOptions = Pick<
 
 /** Builds a container's network options. `bindings` lists the ports that the engine must publish. */
 export function networkOptions(
-  { ports, settings = {} }: Pick<DesiredInstance, 'ports' | 'settings'>,
+  { ports, settings = {}, sandbox }: Pick<DesiredInstance, 'ports' | 'settings' | 'sandbox'>,
   place: NetworkPlace,
   { hostname, bindings }: { hostname: string; bindings: HostConfig['PortBindings'] },
 ): NetworkOptions {
@@ -75,7 +75,12 @@ export function networkOptions(
     ...common,
     HostConfig: { ...others, NetworkMode: place.network, PortBindings: bindings },
     NetworkingConfig: {
-      EndpointsConfig: { [place.network]: { IPAMConfig: { IPv4Address: place.address } } },
+      EndpointsConfig: {
+        [place.network]: {
+          IPAMConfig: { IPv4Address: place.address },
+          ...(sandbox && { Aliases: [...sandbox.aliases] }),
+        },
+      },
     },
   };
 }

@@ -80,6 +80,8 @@ export function createOptions(instance: DesiredInstance, place: Place): Containe
       Mounts: [...mountsOf(instance, place.hostsFile), ...(place.networkVolumes ?? [])],
       ...bindsOf(instance),
       ...(place.cgroupParent === null ? {} : { CgroupParent: place.cgroupParent }),
+      // The kernel kills the processes of a fork first.
+      ...(instance.sandbox && { OomScoreAdj: 1_000 }),
       ...resourceLimits(instance),
     },
   };

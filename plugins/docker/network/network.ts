@@ -166,6 +166,7 @@ export class Network {
     };
     const made = await createBridge(this.#parts.engine, self, this.advertise, {
       Name: this.name,
+      ...(this.#parts.config.isInternal && { Internal: true }),
       Options: { 'com.docker.network.bridge.name': bridgeNameOf(self) },
       IPAM: { Config: [config] },
     });

@@ -24,7 +24,7 @@ import { discardContainer, removeVolume } from '../engine/calls.ts';
 import type { MountSource } from './mount-source.ts';
 import { namesIn } from '../state-files.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { findUnsafeLink } from '../containers/host-resources.ts';
+import { findUnsafeMount } from '../containers/host-resources.ts';
 import { mustRunTool } from '../../../daemon/system/tools.ts';
 import type { EngineParts } from '../engine/engine.ts';
 import { orNull } from '../../../daemon/base/system-calls.ts';
@@ -125,7 +125,7 @@ export class StorageParts implements MountSource {
     const { source, target, part } = mount;
     if (part === undefined) return;
     // Root is about to write there, and initializing a parent directory may have created a link.
-    const detour = await findUnsafeLink([mount], this.#parts.context.allowedPaths?.());
+    const detour = await findUnsafeMount(this.#parts.context, [mount]);
     if (detour !== null) throw hostError(`the host ${detour}`, 'remove the link');
     const { begin, storage, isBrought } = part;
     if (isBrought === true && typeof begin === 'object') {

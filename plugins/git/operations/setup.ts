@@ -22,6 +22,7 @@ import { reportStep } from '../../../daemon/operations/progress.ts';
 import { selfHost } from '../../../daemon/member/self.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { hostFactOf } from '../../../daemon/health/state/host-rows.ts';
+import { callOf } from '../../../daemon/commands/call.ts';
 
 type AddParams = ParamsOf<(typeof commands)['git add']>;
 
@@ -46,6 +47,8 @@ export function setupOperations(tools: HostTools): readonly Operation[] {
     handle(commands['git rm'], async (context, { project }) => {
       const node = nodeOf(context);
       findGitProject(node, project);
+      if (node.envView().previews?.has(project))
+        await context.remote(node.self.host, callOf('git/previews', { project, off: true }));
       const puts = [
         sourcePut(project, null),
         ...recordPuts(project, Object.fromEntries(recordKeys.map((key) => [key, null]))),

@@ -35,7 +35,7 @@ export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSo
   const uploaded = new Set<string>();
   const secure = new Map<string, string>();
   const challenges = new Map<string, string>();
-  for (const { name, tls, aliases } of sites) {
+  for (const { name, tls, aliases } of sites.filter(({ wildcard }) => wildcard === undefined)) {
     const place = placeOfSite(name);
     if (place.kind === 'tcp' || tls === 'off') continue;
     for (const domain of [place.domain, ...aliases]) {
@@ -50,6 +50,9 @@ export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSo
       if (domain === place.domain) secure.set(backendOf(name), 'yes');
     }
   }
+  for (const { name, wildcard } of sites)
+    if (wildcard !== undefined && secure.has(backendOf(wildcard)))
+      secure.set(backendOf(name), 'yes');
   const addresses = [...byDomain.keys()].filter(isAddressName);
   const address = addresses.find((one) => held.isHere(one)) ?? addresses[0];
   // haproxy prefers a wildcard with an ECDSA key to an exact match with an RSA key, unless the wildcard excludes it.

@@ -200,6 +200,7 @@ function siteFields(given: Given, hasPort: boolean): object {
     ...definedFields({ port: hasPort ? port : undefined, lb, tls }),
     ...(aliases === undefined ? {} : { aliases: list(aliases) }),
     ...(allow === undefined ? {} : { allow: list(allow) }),
+    ...(given.forks === undefined ? {} : { forks: given.forks || undefined }),
     ...(sticky === undefined ? {} : { sticky: sticky || undefined }),
     ...(requestTimeoutMs === undefined ? {} : { timeout: `${requestTimeoutMs}ms` }),
     ...(protocol === undefined ? {} : { protocol: protocol === 'http' ? undefined : protocol }),

@@ -137,7 +137,7 @@ export function onHost(
       `its authentication service ${one.auth.service.name} is not responding, so every request is refused`,
       `check \`trellis ps ${one.auth.service.name}\``,
     );
-  if (!one.isApi && fact.failing.includes(one.site.name))
+  if (!one.isApi && !one.site.forks && fact.failing.includes(one.site.name))
     return down(
       'errors',
       `all recent requests to ${service} failed with a 5xx status`,

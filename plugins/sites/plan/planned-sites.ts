@@ -84,6 +84,7 @@ function lineOf(
 }
 
 function targetOf({ site, port, isApi }: ResolvedSite): string {
+  if (site.forks) return `routes to the forks of ${site.service}`;
   if (isApi) return 'publishes the web UI, API and registry of Trellis';
   return port === null ? 'has no backend' : `routes to ${site.service}:${port.container}`;
 }

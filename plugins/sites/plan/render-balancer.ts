@@ -33,6 +33,7 @@ import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
 import type { LiveInstance } from '../../../daemon/plan/render/render-input.ts';
+import { forkSites } from './fork-sites.ts';
 
 /**
  * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a
@@ -63,7 +64,13 @@ export function renderBalancer(
   const pools = poolsOf(withAuthBackends(own), context, requests);
   const keys = new Set(pools.map(({ key }) => key));
   const sites = own.map((one) => desiredSite(one, keys));
-  return { ...everywhere, balancer: { sites, pools, trust, adopted, plan: pointerHash } };
+  const ofForks = own.flatMap((one, index) => forkSites(one, sites[index]!, context));
+  const forkPools = new Map(ofForks.map(({ pool }) => [pool.key, pool]));
+  const balancer = {
+    sites: [...sites, ...ofForks.map(({ site }) => site)],
+    pools: [...pools, ...forkPools.values()],
+  };
+  return { ...everywhere, balancer: { ...balancer, trust, adopted, plan: pointerHash } };
 }
 
 export function withAuthBackends(sites: readonly ResolvedSite[]): readonly ResolvedSite[] {

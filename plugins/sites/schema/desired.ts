@@ -29,6 +29,8 @@ export interface DesiredSite extends UnchangedFields {
   readonly pool: string | null;
   /** The TLS mode: 'acme', 'off', or the name of an uploaded certificate. */
   readonly tls: string;
+  /** Set for the subdomain of a fork: the wildcard site whose certificate it uses. */
+  readonly wildcard?: string;
   readonly aliases: readonly string[];
   /** The networks that may access the site, or null to allow all clients. */
   readonly allow: readonly string[] | null;

@@ -36,7 +36,8 @@ import { named, references } from '../../../crdt/privileges/references.ts';
 export interface SiteSpec
   extends
     ObjectSpec,
-    Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped' | 'keepAuthorization'> {
+    Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped' | 'keepAuthorization' | 'forks'> {
+  readonly forks?: boolean;
   readonly keepAuthorization?: boolean;
   readonly isSticky?: boolean;
   readonly isPrefixStripped?: boolean;
@@ -308,6 +309,16 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       level: 9,
       ...routingOnly,
     },
+    forks: {
+      title: 'forks',
+      promotion: 'initial',
+      about:
+        "On a wildcard site, routes each subdomain to the service's copy in the preview or fork of that name, and never to the service itself.",
+      example: 'true',
+      form: mark,
+      level: 9,
+      ...routingOnly,
+    },
     include: {
       title: 'custom haproxy configuration',
       promotion: 'travels',
@@ -340,6 +351,11 @@ function checkCombinations(spec: Partial<SiteSpec>, { fields, path, errors }: Fi
   if (place.kind === 'tcp')
     for (const field of [...tlsField, 'protocol', 'basicAuth', 'forwardAuth'])
       report(field, 'only applies to domains: a TCP site forwards traffic unchanged');
+  if (
+    spec.forks === true &&
+    (place.kind === 'tcp' || place.path !== '' || !isWildcard(place.domain))
+  )
+    report('forks', "only applies to a wildcard site, such as '*.preview.example.com'");
   if (spec.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
     report('stripPrefix', 'only applies to a site with a path, such as example.com/tool');
   if (place.kind === 'tcp' || place.path === '')

@@ -30,6 +30,8 @@ export interface ResolvedSite {
   readonly tls: string;
   /** Set if the site publishes the API of Trellis. It then has no service, port or fault. */
   readonly isApi?: true;
+  /** Takes the place of `port` if the site routes to forks. */
+  readonly forkPort?: ServicePort;
   /** The service port that `forwardAuth` names, if it exists. */
   readonly auth?: { readonly service: Service; readonly port: ServicePort };
 }
@@ -93,9 +95,10 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
     const tls = place.kind === 'tcp' ? 'off' : tlsOf(site, siblings);
     if (service === null && site.service === apiService)
       return { site, place, service, port: null, fault: null, role, tls, isApi: true };
-    return typeof port === 'string'
-      ? { site, place, service, port: null, fault: port, role, tls }
-      : { site, place, service, port, fault: null, role, tls, ...authOf(site) };
+    if (typeof port === 'string')
+      return { site, place, service, port: null, fault: port, role, tls };
+    const target = site.forks ? { port: null, forkPort: port } : { port };
+    return { site, place, service, ...target, fault: null, role, tls, ...authOf(site) };
   });
 });
 

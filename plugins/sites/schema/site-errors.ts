@@ -19,7 +19,7 @@ export interface SiteError extends ErrorDetails {
 
 type CheckedSite = Omit<
   Site,
-  'id' | 'source' | 'isSticky' | 'isPrefixStripped' | 'keepAuthorization'
+  'id' | 'source' | 'isSticky' | 'isPrefixStripped' | 'keepAuthorization' | 'forks'
 >;
 
 export interface SiteContext {

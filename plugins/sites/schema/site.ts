@@ -41,6 +41,8 @@ export interface Site extends Named {
   readonly pathMatch?: (typeof pathMatches)[number];
   /** Passes the password of `basicAuth` on to the service. */
   readonly keepAuthorization?: true;
+  /** Makes a wildcard site route each subdomain to the service's copy in a fork, and never to the service itself. */
+  readonly forks?: true;
   /** Custom configuration lines for the site's haproxy backend. */
   readonly include?: string;
 }

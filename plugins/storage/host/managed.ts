@@ -313,19 +313,18 @@ export class ManagedStorage {
     if (this.#viewing !== null) throw new Error('another backup of it is in progress');
     this.#viewing = new AbortController();
     const signal = AbortSignal.any([this.#viewing.signal, this.#stop.signal]);
-    const pull = (): Promise<boolean> => {
-      if (this.#replicator.isWaiting) this.#abortTransfer('a backup is starting');
-      return this.#pull(true, 'fresh');
-    };
+    const options = { replicator: () => this.#replicator, pull: () => this.catchUp(), signal };
     try {
-      return await withView(
-        this.#parts,
-        { replicator: () => this.#replicator, pull, signal },
-        work,
-      );
+      return await withView(this.#parts, options, work);
     } finally {
       this.#viewing = null;
     }
+  }
+
+  /** On a standby: fetches the primary's latest writes, and returns whether that succeeded. */
+  catchUp(): Promise<boolean> {
+    if (this.#replicator.isWaiting) this.#abortTransfer('the latest writes are needed now');
+    return this.#pull(true, 'fresh');
   }
 
   async replaceData(replacement: Replacement): Promise<KeptData> {

@@ -48,6 +48,7 @@ import { Pipes } from './btrfs/pipes.ts';
 import { Streams } from './btrfs/streams.ts';
 import { Flushes } from './btrfs/flushes.ts';
 import { Rounds } from './rounds.ts';
+import { makeForkData, type ForkData, type ForkDataRequest } from './fork-data.ts';
 
 /**
  * How long a reconcile waits for one storage. A longer operation, such as copying files into a btrfs subvolume,
@@ -493,6 +494,11 @@ class Storage implements RunningStorage {
 
   async withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T> {
     return await (await this.#mustHave(id)).withView(work);
+  }
+
+  async fork(id: ObjectId, request: ForkDataRequest): Promise<ForkData> {
+    const nowMs = Math.round(this.#context.clock.wallMs());
+    return await makeForkData(await this.#mustHave(id), request, nowMs);
   }
 
   async replaceData(id: ObjectId, replacement: Replacement): Promise<KeptData> {

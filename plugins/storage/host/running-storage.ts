@@ -11,6 +11,7 @@ import type { Snapshot } from './btrfs/snapshots.ts';
 import type { VerifyOptions, VerifyOutcome } from './verify/verifier.ts';
 import { storageDriver, type StorageDriver } from '../../storage-api.ts';
 import type { StorageMoveAnswer } from '../operations/storage-answers.ts';
+import { type ForkData, type ForkDataRequest } from './fork-data.ts';
 
 export const storageKey = storageDriver as PluginKey<RunningStorage>;
 
@@ -58,6 +59,8 @@ export interface RunningStorage extends RunningPlugin, StorageDriver {
   verify(id: ObjectId, options: VerifyOptions): Promise<VerifyOutcome>;
   /** Runs `work` with a view of the storage's files on this host, which is the primary or a standby. One at a time. */
   withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T>;
+  /** Makes a writable copy of the files on this host, which is the primary or a standby. */
+  fork(id: ObjectId, request: ForkDataRequest): Promise<ForkData>;
   /** On the primary: runs `work`, which may replace mounted directories without making the standbys quarantine their replicas. */
   replaceDirectories(id: ObjectId, work: () => Promise<void>): Promise<void>;
   /** Replaces the data on the primary, or on any host of an uninitialized storage. Services under its lease restart. */

@@ -2,7 +2,7 @@
 import type { StorageVersion, StorageFactRow } from '../../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../../api.ts';
 
-/** `auto` snapshots are taken for replication; some of them are kept as hourly and daily ones. */
+/** `auto` snapshots are taken for replication; some of them are kept as recent, hourly and daily ones. */
 export type SnapshotKind = 'auto' | 'manual' | 'before-update' | 'before-rollback';
 
 export interface Snapshot extends StorageVersion {
@@ -20,6 +20,7 @@ export interface Snapshot extends StorageVersion {
 /** Why a snapshot is kept. `latest` and `replication` snapshots are the bases of incremental transfers. */
 export type KeepReason =
   | Exclude<SnapshotKind, 'auto'>
+  | 'recent'
   | 'hourly'
   | 'daily'
   | 'latest'
@@ -43,6 +44,7 @@ export function snapshotId({ name }: Snapshot): string {
  */
 export const recentCount = 3;
 const beforeUpdateCount = 5;
+const minuteMs = 60_000;
 const hourMs = 3_600_000;
 const namePattern =
   /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{3})Z_([0-9a-f]{8})_(\d{1,15})_(\d{1,15})_(auto|manual|before-update|before-rollback)(?:_([A-Za-z0-9.-]{1,40}))?$/;
@@ -109,6 +111,12 @@ export function retain(
   keep('latest', all, 1);
   keep('daily', lastOfEach(all, 24 * hourMs), daily);
   keep('hourly', lastOfEach(all, hourMs), hourly);
+  // Every scan lists all snapshots, so only the last ten minutes have one each.
+  const untilMs = all.at(-1)?.atMs ?? 0;
+  const lastHour =
+    hourly === 0 ? [] : all.filter(({ atMs }) => atMs > untilMs - hourMs - 5 * minuteMs);
+  keep('recent', lastOfEach(lastHour, minuteMs), 10);
+  keep('recent', lastOfEach(lastHour, 5 * minuteMs), 12);
   keep('replication', all, recentCount);
   for (const peer of peers) {
     const isBase = (one: Snapshot): boolean =>

@@ -1,0 +1,16 @@
+/** How the core reaches the plugin that runs forks. */
+import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import type { HostView } from '../../crdt/model.ts';
+import { operationHooks } from '../../plugins/generated/hooks.ts';
+import { instancesOf } from '../health/state/host-rows.ts';
+import type { NodeApi } from '../node-api.ts';
+import type { ForkHooks } from './operation-hooks.ts';
+
+export function forkHooks(): ForkHooks | undefined {
+  return operationHooks.find(({ forks }) => forks !== undefined)?.forks;
+}
+
+/** Lists the instances on a host that `logs` and `exec` can reach. */
+export function reachableInstances(node: NodeApi, host: HostView): readonly InstanceFact[] {
+  return [...instancesOf(node, host).instances, ...(forkHooks()?.instances(node, host) ?? [])];
+}

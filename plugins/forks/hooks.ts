@@ -1,0 +1,44 @@
+/** Takes part in deployments, `logs` and `exec`, and reports backups on which a project does not start. */
+import { defineHooks, type ForkHooks } from '../../daemon/operations/operation-hooks.ts';
+import type { Check } from '../../daemon/health/check.ts';
+import { forkable } from './forkable.ts';
+import { copyName, forksTopic, verificationOf } from './service.ts';
+
+// The operations import the hooks of all plugins.
+const load = () => import('./operations/deployments.ts');
+
+const instances: ForkHooks['instances'] = (node, host) =>
+  (node.fact(forksTopic, host.node)?.value.forks ?? []).flatMap((fork) =>
+    fork.instances.flatMap((one) => {
+      const service = copyName(fork, one.service);
+      if (node.envView().services.has(service)) return [];
+      return { ...one, service, instance: `${service}-0`, project: fork.project };
+    }),
+  );
+
+const unverified: Check['find'] = (node) =>
+  [...node.envView().storage.values()].flatMap((storage) => {
+    const last = storage.backup && verificationOf(node, storage);
+    if (last?.error == null) return [];
+    const { name } = storage;
+    return {
+      subject: name,
+      objects: [{ kind: 'project', name }] as const,
+      text: `${last.backup === null ? 'the backup' : `backup ${last.backup}`} of ${name} failed its verification: ${last.error}`,
+      todo: `fix the cause, and run \`trellis backup run ${name}\` and \`trellis backup verify ${name}\``,
+    };
+  });
+
+export default defineHooks({
+  checks: [{ code: 'backup-unverified', find: unverified }],
+  forks: {
+    instances,
+    forkable,
+    start: async (...given) => await (await load()).start(...given),
+    rehearse: async (context, deployment, log) => {
+      const { rehearse } = context.node?.envView().forkSettings?.get(deployment.project) ?? {};
+      if (!(context.editing?.rehearse ?? rehearse)) return null;
+      return await (await load()).rehearse(context, deployment, log);
+    },
+  },
+});

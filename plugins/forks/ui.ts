@@ -1,0 +1,10 @@
+import { definePage } from '../../daemon/ui/plugin-page.ts';
+
+export default definePage({
+  path: 'forks',
+  title: 'Forks',
+  group: 'Deployment',
+  about: 'Copies of projects, rehearsals and previews',
+  load: () => import('./ui/page.tsx'),
+  inProject: { data: () => import('./ui/project.tsx') },
+});
