@@ -275,7 +275,13 @@ export interface NodeApi {
     done: (result: EditReceipt | ClusterError) => void,
   ): void;
   /** Returns the result that `edit` would produce, without writing anything. */
-  tryEdit(session: EditSession, doc: DocName, edit: Edit): EditReceipt | ClusterError;
+  tryEdit(
+    session: EditSession,
+    doc: DocName,
+    edit: Edit,
+    /** False to check the permissions of a login whose key is on another host. */
+    mustSign?: boolean,
+  ): EditReceipt | ClusterError;
   spread(hash: Hash): Propagation;
   conflicts(): readonly ConflictEntry[];
   operatorPrivileges(): readonly OperatorPrivilege[];

@@ -15,7 +15,7 @@ export interface LocalAddress {
  * so other hosts cannot use them to reach it.
  */
 const virtualInterface =
-  /^(docker|br-|veth|trellis|tr-[0-9a-f]{12}$|virbr|cni|flannel|cali|tunl|kube|podman|lxc|dummy)/;
+  /^(docker|br-|veth|trellis|tr-[0-9a-f]{12}$|tr-fork|virbr|cni|flannel|cali|tunl|kube|podman|lxc|dummy)/;
 
 /**
  * How long the address list is cached. Reading it gets slower with every running container, and it is needed on every

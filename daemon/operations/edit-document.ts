@@ -77,6 +77,15 @@ export function tryDocument(context: OperationContext, edit: Edit, doc?: DocName
   return { hash: null, changed };
 }
 
+/** Throws unless the caller may make an edit, even if they have logged in on another host. */
+export function assertMayEdit(context: OperationContext, edit: Edit): void {
+  const [node, session] = [nodeOf(context), sessionOf(context, 'changing the configuration')];
+  for (const puts of splitIntoParts(edit.puts)) {
+    const result = node.tryEdit(session, envDoc(node), { ...edit, puts }, false);
+    if (result instanceof ClusterError) throw result;
+  }
+}
+
 /** Warns if the caller may preview an edit, but lacks the permission to make it. */
 export function permissionWarnings(context: OperationContext, edit: Edit): readonly string[] {
   const [node, { session }] = [nodeOf(context), context.caller];

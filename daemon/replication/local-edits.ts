@@ -53,7 +53,7 @@ export class LocalEdits {
   ): void {
     const { options, documents, journal, snapshots, sync } = this.#parts;
     const { clock, random } = options.ports;
-    const refused = validateEdit(this.#parts, session, doc, edit);
+    const refused = validateEdit(this.#parts, { session, mustSign: true }, doc, edit);
     if (refused !== null) return done(refused);
     const made = documents.create({
       doc,
@@ -79,9 +79,14 @@ export class LocalEdits {
   }
 
   /** Returns the result that `make` would give, without writing anything. */
-  dryRun(session: EditSession, doc: DocName, edit: Edit): EditReceipt | ClusterError {
+  dryRun(
+    session: EditSession,
+    doc: DocName,
+    edit: Edit,
+    mustSign = true,
+  ): EditReceipt | ClusterError {
     const { options, documents } = this.#parts;
-    const refused = validateEdit(this.#parts, session, doc, edit);
+    const refused = validateEdit(this.#parts, { session, mustSign }, doc, edit);
     const { puts } = withPicks(edit, options.ports.random);
     return refused ?? { hash: null, changed: documents.document(doc).differing(puts).length };
   }
@@ -98,7 +103,7 @@ export class LocalEdits {
 
 function validateEdit(
   parts: LocalWriteParts,
-  session: EditSession,
+  { session, mustSign }: { readonly session: EditSession; readonly mustSign: boolean },
   doc: DocName,
   edit: Edit,
 ): ClusterError | null {
@@ -113,7 +118,7 @@ function validateEdit(
   try {
     // Check that the session can sign before applying the change, because a later failure would leave the change
     // applied but unsigned.
-    signer.sign(session.id, new Uint8Array());
+    if (mustSign) signer.sign(session.id, new Uint8Array());
   } catch (error) {
     return asClusterError(error);
   }

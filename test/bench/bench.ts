@@ -50,6 +50,7 @@ import { gitHistory } from './git-history.ts';
 import { gitBenches } from './git.ts';
 import { adoptBenches } from './adopt.ts';
 import { manyProjectsBenches, hundredProjectsBench } from './many-projects.ts';
+import { forkBenches } from './forks.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -71,6 +72,7 @@ const families: readonly BenchGroup[] = [
   storageReleasesFamily,
   manyProjectsBenches,
   hundredProjectsBench,
+  forkBenches,
   storageLargeFamily,
   logBenches,
   backupBenches,

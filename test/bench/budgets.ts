@@ -443,6 +443,25 @@ export const budgets: readonly Budget[] = [
     budget: 'that of 30 projects',
   },
   {
+    id: 'fork-start',
+    what: 'From `project fork` until its first container starts, with 10 GB of data',
+    unit: 's',
+    budget: '5 s',
+  },
+  { id: 'fork-space', what: 'Disk space of a new fork of 10 GB', unit: '%', budget: '1%' },
+  {
+    id: 'rehearsal-latency',
+    what: "Latency of PostgreSQL's transactions during a rehearsal",
+    unit: 'ms',
+    budget: 'reported',
+  },
+  {
+    id: 'fork-failover',
+    what: 'From a power cut until PostgreSQL accepts a write, while its standbys run forks',
+    unit: 's',
+    budget: 'within 10% of that without forks',
+  },
+  {
     id: 'site-failover',
     what: 'from cutting off the site of a database until its domain answers again',
     unit: 's',

@@ -140,6 +140,17 @@ export const deploymentCommands: Group = {
   },
 };
 
+export const forkCommands: Group = {
+  'project fork': {
+    weight: 6,
+    args: ({ project, pick }) =>
+      `${project} ${pick('', '', '--no-wait', '--at 2s', '--expires 20s', '--rm fork')}`,
+  },
+  'project rehearse': { weight: 2, args: ({ pick }) => `shop ${pick('on', 'on', 'off')}` },
+  'backup verify': { weight: 1, args: ({ pick }) => `shop ${pick('', '--every 1m')}` },
+  'git previews': { weight: 1, args: ({ pick }) => `shop ${pick('--branch *', '--off')}` },
+};
+
 /** `backup schedule` stands for the web UI's form. */
 export const settingCommands: Group = {
   'project set-variables': { weight: 1, args: ({ pick }) => `shop STORED=${pick('one', 'two')}` },
@@ -241,6 +252,7 @@ export const generated: Group = Object.fromEntries(
     ...Object.values(extraCommands),
     secretCommands,
     snapshotCommands,
+    forkCommands,
     serviceCommands,
     hostCommands,
     otherCommands,

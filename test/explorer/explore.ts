@@ -34,6 +34,7 @@ import { checkStatus } from './truth.ts';
 import { editFiles, publishImage, pushCommit } from './versions.ts';
 import { checkWitness } from './witness.ts';
 import { hostsWithAllWrites, findCopies } from './copies.ts';
+import { checkForks } from './forks.ts';
 
 export interface Exploration {
   /** The steps that ran. A step that did not apply, such as a command on a host that is off, is left out. */
@@ -80,6 +81,8 @@ export async function explore(
     await checkRecovery(run, commands);
     await checkDeployments(run);
     await checkSettings(run);
+    if (commands.some(({ line }) => /^project (fork|rehearse) |--rehearse/.test(line)))
+      await checkForks(run);
     await checkWitness(run, commands);
   } catch (error) {
     if (!(error instanceof Violation)) throw error;

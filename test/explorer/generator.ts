@@ -6,6 +6,7 @@ import { SimRandom } from '../sim/sim-random.ts';
 import {
   deploymentCommands,
   extraCommands,
+  forkCommands,
   generated,
   hostCommands,
   otherCommands,
@@ -53,6 +54,8 @@ const [stepsMin, stepsMax] = [4, 8];
 const attemptsMax = 50;
 /** Pauses that end within a lease, after a failover, and beyond the lag that a replica may have. */
 const pauseSeconds = [0.5, 3, 3, 6, 14];
+/** From this seed on, the even ones fork projects and rehearse deployments. */
+const firstForkSeed = 30_000;
 /** The seeds up to this one keep their steps, so they have only the simulated extras. */
 const lastFixedSeed = 500;
 /** Seven, so that each meets every ending and both speeds. */
@@ -142,6 +145,11 @@ export class Generator {
     if (seed > lastFixedSeed && !isDeploying)
       always.push(seed % 4 < 2 ? this.#engineFaults() : this.#storageSteps());
     if (isGrowing) always.push(this.#growthSteps(), this.#growthSteps());
+    if (seed >= firstForkSeed && seed % 2 === 0) {
+      always.push(this.#commands(forkCommands));
+      if (isDeploying)
+        this.#queue.push({ kind: 'command', host: 'h1', line: 'project rehearse shop on' });
+    }
     // The first scheduled backup.
     if (extra === 'backups')
       this.#queue.push({ kind: 'jump', hours: 1 }, { kind: 'wait', seconds: 6 });

@@ -30,6 +30,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/dns site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
+    project/forks project/fork-settings
     project/deployments storage/measure git/ls image/outdated project/grants token/ls project/adoptable project/host-dirs
     project/owners oidc/show`,
   operator: `
@@ -47,7 +48,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     secret/rm secret/rollback secret/store service/exec service/move service/restart service/rm service/rollback
     service/scale service/split service/start service/stop service/update site/add site/hash-password site/rm
     project/set-variables project/deployment-log project/log-part project/log-build project/confirm-deployment
-    project/finish-deployment
+    project/finish-deployment project/fork project/rehearse project/start-fork project/remove-fork backup/verify
     storage/begin storage/cat storage/clone storage/convert storage/copy storage/discard storage/files storage/grow
     storage/look storage/move storage/repair storage/restore storage/rm storage/rollback storage/snapshot
     storage/verify upgrade/approve volume/rm git/finish git/pause git/resume git/sync image/update`,
@@ -59,6 +60,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     task/log task/ls task/read task/report task/run task/start task/stop upgrade/cancel upgrade/rollback
     site/take-over upgrade/start project/grant project/revoke project/adopt project/import-dir project/copy-dir`,
   clusterAdmin: `
+    git/previews
     env/chain env/create env/rm link/add link/allow link/rm operator/add operator/grant operator/rm totp/require
     totp/reset git/add git/rm git/webhook image/auto-update token/create token/rm oidc/set oidc/map oidc/unmap oidc/off`,
   nobody: `
@@ -77,6 +79,7 @@ export const commandAccess: ReadonlyMap<string, Needed> = new Map(
 
 /** What an operator who is limited to projects may call for them. */
 export const limitedCommands = `
+  backup/verify project/fork project/forks project/fork-settings project/rehearse project/remove-fork
   backup/ls backup/restore backup/resume backup/run cluster/info desired/apply desired/diff desired/export file/put
   file/salt git/finish git/ls git/pause git/resume git/sync history/ls history/undo image/find image/ls image/outdated
   image/push image/store image/update instance/exec instance/logs job/history job/ls job/run job/wait log/search

@@ -83,8 +83,7 @@ export abstract class EnvNode {
     createdTogether(this.parts.replica, doc, source);
   edit: NodeApi['edit'] = (session, doc, edit, done) =>
     this.parts.replica.edits.make(session, doc, edit, done);
-  tryEdit: NodeApi['tryEdit'] = (session, doc, edit) =>
-    this.parts.replica.edits.dryRun(session, doc, edit);
+  tryEdit: NodeApi['tryEdit'] = (...given) => this.parts.replica.edits.dryRun(...given);
   spread: NodeApi['spread'] = (hash) =>
     spreadOf(this.parts.replica, this.members(), hash, this.parts.nowMs());
   conflicts: NodeApi['conflicts'] = () => {

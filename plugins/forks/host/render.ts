@@ -119,7 +119,7 @@ export function omissions(services: readonly Service[]): readonly string[] {
       ...(more.networkMode === 'host' ? ["the host's network"] : []),
       ...(more.addresses === undefined ? [] : ['its static address']),
     ];
-    return lacking.length === 0 ? [] : `in a fork, ${name} runs without ${listed(lacking)}`;
+    return lacking.length === 0 ? [] : `in a fork, ${name} runs without ${listed(lacking, 20)}`;
   });
 }
 
@@ -202,6 +202,8 @@ export function forkInstances(
       ...kept,
       containerName: `trellis-${place.cluster8}-${one.instance}`,
       isEnabled: true,
+      // Production may be waiting for the memory.
+      stopGraceMs: Math.min(one.stopGraceMs, 1_000),
       env: { ...one.env, TRELLIS_FORK: place.name },
       ports: one.ports.map(({ host: _published, ...port }) => port),
       restart: run === undefined ? engineRestart(service, false) : 'no',

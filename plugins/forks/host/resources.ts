@@ -1,5 +1,5 @@
 /** Lets production come first: forks get the least CPU time and I/O, and give way when memory or disk space runs low. */
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { rmdir, writeFile } from 'node:fs/promises';
 import { freemem, totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -25,10 +25,13 @@ export function cgroupOf(host: HostId): string {
 }
 
 function cgroupDirectories(host: HostId): readonly string[] {
-  return ['', 'cpu', 'blkio']
+  const root = '/sys/fs/cgroup';
+  // cgroup v1 has one hierarchy for each controller.
+  const isV1 = existsSync(join(root, 'freezer'));
+  return (isV1 ? readdirSync(root) : [''])
     .flatMap((controller) =>
       ['cgroupfs', 'systemd'].map((driver) =>
-        join('/sys/fs/cgroup', controller, cgroupParentOf(cgroupOf(host), driver)),
+        join(root, controller, cgroupParentOf(cgroupOf(host), driver)),
       ),
     )
     .filter((directory) => existsSync(directory));

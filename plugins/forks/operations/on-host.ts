@@ -5,7 +5,7 @@ import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { invalid } from '../../../daemon/base/errors.ts';
 import { findStorage } from '../../../daemon/health/state/replicas.ts';
 import { selfHost } from '../../../daemon/member/self.ts';
-import { tryDocument } from '../../../daemon/operations/edit-document.ts';
+import { assertMayEdit } from '../../../daemon/operations/edit-document.ts';
 import { forbidden } from '../../../daemon/operations/environments/access.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
@@ -98,7 +98,7 @@ function requestOf(context: OperationContext, given: Given): StartRequest {
       isSystem ? 'read the backup of a system directory' : 'open a fork to the internet',
     );
   const puts = given.puts as readonly LeafPut[];
-  if (puts.length > 0) tryDocument(context, { message: `fork ${project}`, puts });
+  if (puts.length > 0) assertMayEdit(context, { message: `fork ${project}`, puts });
   const lifeMs = purpose === 'manual' ? (given.expiresMs ?? expiresMsDefault) : null;
   const trialMs = purpose === 'rehearsal' ? 2 * (timeoutMs ?? timeoutMsDefault) : null;
   const forMs = lifeMs ?? trialMs;

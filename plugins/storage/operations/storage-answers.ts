@@ -123,7 +123,7 @@ export interface SnapshotRow {
   /** When the snapshot was taken, in ISO 8601 by the clock of the host that took it. */
   readonly at: string;
   /**
-   * Why the snapshot is kept: 'manual', 'before-update', 'before-rollback', 'hourly', 'daily', 'latest' or
+   * Why the snapshot is kept: 'manual', 'before-update', 'before-rollback', 'recent', 'hourly', 'daily', 'latest' or
    * 'replication'.
    */
   readonly reason: string;

@@ -6,8 +6,8 @@ import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
 import type { Freezer } from '../../../daemon/guard/gates/freezer.ts';
-import { plannedExitOf, type PlannedExit } from './container-program.ts';
-import { appendWrite } from './database.ts';
+import { plannedExitOf, type PlannedExit, variableOf } from './container-program.ts';
+import { appendWrite, eraseWrites } from './database.ts';
 import type { Inode } from './file-system.ts';
 import { SimProcess } from './kernel.ts';
 import type { Machine } from './machine.ts';
@@ -261,6 +261,8 @@ export class ContainerEngine implements Freezer {
       container.finishedMs = kernel.wallMs;
       this.emit(container, 'die');
     });
+    if (variableOf(container.options, 'TRELLIS_FORK') !== undefined)
+      eraseWrites(this.#machine, container.mounted);
     Object.assign(container, { startedMs: kernel.wallMs, exitCode: 137, isStopped: false });
     this.emit(container, 'start');
   }

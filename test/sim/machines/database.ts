@@ -24,3 +24,12 @@ export function appendWrite(
   if (!writeThrough(machine, place, append)) return null;
   return (place.kind === 'directory' ? place.entries.get(logName) : place)?.data.toString() ?? '';
 }
+
+/** What a database does in a fork, so that a fork on production's data cannot go unnoticed. */
+export function eraseWrites({ files }: Machine, mounted: ReadonlyMap<string, Inode>): void {
+  for (const [target, place] of mounted) {
+    const isLog = place.kind !== 'directory' && target.endsWith(`/${logName}`);
+    const log = place.kind === 'directory' ? place.entries.get(logName) : isLog ? place : undefined;
+    if (log !== undefined) files.write(log, Buffer.alloc(0));
+  }
+}

@@ -32,6 +32,9 @@ const succeed: Program = () => 0;
 export const programs: Readonly<Record<string, Program>> = {
   rsync,
   restic,
+  // There is no packet filter. Only forks call these.
+  iptables: succeed,
+  'iptables-restore': succeed,
   cp: rsync,
   curl: async (invocation) => {
     const url = invocation.args.at(-1)!;

@@ -181,8 +181,8 @@ export class SimulatedCluster implements Cluster {
       await this.wait(guardRestartMs);
     const container = engine
       .executing()
-      // The copy that `storage clone` starts has the same variables, but no published port.
-      .filter((one) => !one.name.includes(`${name}-scratch-`))
+      // Forks and the copy that `storage clone` starts have the same variables, but no published port.
+      .filter((one) => !one.name.includes(`${name}-scratch-`) && !one.name.includes('trellis-fork'))
       .find(({ options }) => variableOf(options, 'PROJECT') === name);
     if (container === undefined) return null;
     const log = appendWrite(machine, container.mounted, write);

@@ -21,6 +21,7 @@ const running = new Set([
   'permissions',
   'tokens',
   'git',
+  'forks',
 ]);
 
 const listed = all.map((plugin, index): DaemonPlugin => {
