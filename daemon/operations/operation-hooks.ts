@@ -127,10 +127,7 @@ export interface ForkHooks {
     },
   ): Promise<StartedFork>;
   /** Lists the containers of a host's forks, under the names by which `logs` and `exec` reach them. */
-  instances(
-    node: NodeApi,
-    host: HostView,
-  ): readonly (InstanceFact & { readonly project: string })[];
+  instances(node: NodeApi, host: HostView): readonly InstanceFact[];
 }
 
 /** `name`, `env` and `hostName` are null unless the user gave them. */

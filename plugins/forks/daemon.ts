@@ -1,7 +1,7 @@
 /** Runs isolated copies of projects: forks, rehearsals, verified backups and previews. */
 import { definePlugin } from '../../daemon/process/plugin.ts';
-import { Forks, forksKey } from './host/forks.ts';
-import { verifyDue } from './host/verifier.ts';
+import { Forks, forksKey } from './runner/forks.ts';
+import { verifyDue } from './runner/verifier.ts';
 import { forkOperations } from './operations/fork.ts';
 import { hostOperations } from './operations/on-host.ts';
 import { settingOperations } from './operations/settings.ts';

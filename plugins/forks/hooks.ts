@@ -1,20 +1,11 @@
 /** Takes part in deployments, `logs` and `exec`, and reports backups on which a project does not start. */
-import { defineHooks, type ForkHooks } from '../../daemon/operations/operation-hooks.ts';
+import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { Check } from '../../daemon/health/check.ts';
 import { forkable } from './forkable.ts';
-import { copyName, forksTopic, verificationOf } from './service.ts';
+import { instancesOfForks, verificationOf } from './service.ts';
 
 // The operations import the hooks of all plugins.
 const load = () => import('./operations/deployments.ts');
-
-const instances: ForkHooks['instances'] = (node, host) =>
-  (node.fact(forksTopic, host.node)?.value.forks ?? []).flatMap((fork) =>
-    fork.instances.flatMap((one) => {
-      const service = copyName(fork, one.service);
-      if (node.envView().services.has(service)) return [];
-      return { ...one, service, instance: `${service}-0`, project: fork.project };
-    }),
-  );
 
 const unverified: Check['find'] = (node) =>
   [...node.envView().storage.values()].flatMap((storage) => {
@@ -32,7 +23,7 @@ const unverified: Check['find'] = (node) =>
 export default defineHooks({
   checks: [{ code: 'backup-unverified', find: unverified }],
   forks: {
-    instances,
+    instances: instancesOfForks,
     forkable,
     start: async (...given) => await (await load()).start(...given),
     rehearse: async (context, deployment, log) => {

@@ -15,7 +15,7 @@ import {
   withDeploymentLease,
 } from '../tokens/service.ts';
 import { settingsOf } from '../../crdt/file/project-settings.ts';
-import type { Forks } from './host/forks.ts';
+import type { Forks } from './runner/forks.ts';
 import { forksMax } from './operations/launch.ts';
 import { matchesBranch, previewOperator, previewSource, subdomainsOf } from './preview-names.ts';
 import type { Previews } from './schema.ts';

@@ -1,4 +1,4 @@
-/** Reads the state of forks on any host, for this plugin and for sites and backups. */
+/** Reads the state of forks on any host, for this plugin and for sites, backups and permissions. */
 import { clusterName } from '../../crdt/compose/project-name.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
@@ -6,6 +6,7 @@ import { isoTime } from '../../daemon/base/format-time.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { VerificationRow } from './answers.ts';
 import { forksTopic, type ForkInfo, type ForkReport, type Verification } from './fact.ts';
+import { type InstanceFact } from '../../crdt/facts/instances-fact.ts';
 
 export { forksTopic };
 
@@ -34,6 +35,20 @@ export function keyOf(project: string, service: string): string {
 /** Returns the name by which commands reach a service's copy. */
 export function copyName({ name, source }: ForkInfo, service: string): string {
   return clusterName(name, keyOf(source, service));
+}
+
+/** Lists the containers of a host's forks, under the names by which commands reach them. A real service keeps its name. */
+export function instancesOfForks(
+  node: NodeApi,
+  host: HostView,
+): readonly (InstanceFact & { readonly project: string })[] {
+  return (node.fact(forksTopic, host.node)?.value.forks ?? []).flatMap((fork) =>
+    fork.instances.flatMap((one) => {
+      const service = copyName(fork, one.service);
+      if (node.envView().services.has(service)) return [];
+      return { ...one, service, instance: `${service}-0`, project: fork.project };
+    }),
+  );
 }
 
 /** `service` is the name in production. */

@@ -23,7 +23,7 @@ import { usableBlobs } from '../../daemon/operations/desired/uploads.ts';
 import { forbidden } from '../../daemon/operations/environments/access.ts';
 import { instancesOf } from '../../daemon/health/state/host-rows.ts';
 import { serviceNamed, servicesOfProject } from '../../daemon/operations/services/named-service.ts';
-import { forkHooks } from '../../daemon/operations/forks.ts';
+import { instancesOfForks } from '../forks/service.ts';
 
 const planWaitMs = 5_000;
 
@@ -85,9 +85,7 @@ export class Limits {
       ...[typed ?? []].flat(),
       ...running.flatMap((one) => ([typed, instance].includes(one.instance) ? one.service : [])),
     ];
-    const forked = this.node
-      .hosts()
-      .flatMap((host) => forkHooks()?.instances(this.node, host) ?? []);
+    const forked = this.node.hosts().flatMap((host) => instancesOfForks(this.node, host));
     for (const name of names) {
       // The name of a fork's service does not show whose data it has.
       const copies = forked.filter((one) => one.service === name || one.instance === name);

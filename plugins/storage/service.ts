@@ -31,7 +31,12 @@ import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
 import { instanceRows } from '../../daemon/health/state/host-rows.ts';
 
 export type { StorageView } from './host/backup-view.ts';
-export { fillForkDirectory, removeForkData, type ForkDataRequest } from './host/fork-data.ts';
+export {
+  fillForkDirectory,
+  removeForkData,
+  spaceForFork,
+  type ForkDataRequest,
+} from './host/fork-data.ts';
 export { findReadable } from './operations/find-quarantined.ts';
 export type { KeptData } from './host/replicator.ts';
 

@@ -27,7 +27,11 @@ export const forkBenches: BenchGroup = {
         ownBundles: false,
         roles: ['main'],
       });
-      await measure(context, cluster).finally(() => cluster.destroy());
+      try {
+        await measure(context, cluster);
+      } finally {
+        await cluster.destroy();
+      }
     }
   },
 };

@@ -148,7 +148,12 @@ export class Generator {
     if (seed >= firstForkSeed && seed % 2 === 0) {
       always.push(this.#commands(forkCommands));
       if (isDeploying)
-        this.#queue.push({ kind: 'command', host: 'h1', line: 'project rehearse shop on' });
+        this.#queue.push({
+          kind: 'command',
+          host: 'h1',
+          line: 'project rehearse shop on',
+          isBackground: false,
+        });
     }
     // The first scheduled backup.
     if (extra === 'backups')

@@ -96,6 +96,7 @@ export class Violation extends Error {
     | 'Outcome'
     | 'Restore'
     | 'Secrets'
+    | 'Fork'
     | 'Git'
     | 'Rental'
     | 'Truth'

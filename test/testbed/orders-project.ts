@@ -51,7 +51,7 @@ export async function underPgbench<T>(
   const load = client.exec(`cd /root/load; until [ -e stop ]; do ${run} || exit 1; done`, {
     timeoutMs: 900_000,
   });
-  const result = await work().finally(() => client.mustExec('touch /root/load/stop'));
+  const result = await work().finally(() => client.writeFile('/root/load/stop', ''));
   const { code, stderr } = await load;
   if (code !== 0) throw new Error(`a transaction has failed: ${stderr}`);
   const log = await client.mustExec('cat /root/load/pgbench_log.*');

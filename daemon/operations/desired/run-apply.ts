@@ -156,12 +156,8 @@ export async function applyParsed(
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
-  if (given.fork !== undefined) {
-    await write();
-    const { fork: name, source: project = '', branch } = given;
-    const request = { name, project, branch, edit: { ...fresh.edit, puts } };
-    return { ...answer, changed: 0, plan: null, fork: await forkHooks()!.start(context, request) };
-  }
+  if (given.fork !== undefined)
+    return await runInFork(context, given, { edit: { ...fresh.edit, puts }, write }, answer);
   if (!given.noPlan) reportWarnings(context, { ...relevant, ...survival });
   const next = given.noPlan ? null : proposal.inputs;
   const contents = { ...report, set: given.set, images: brought.images };
@@ -169,6 +165,27 @@ export async function applyParsed(
   context.editing?.deploying.details.warnings.push(...(given.notes ?? []), ...bound, ...disks);
   const record = await writeFileEdit(context, written, { file, next, beforeWrite, write });
   const done = { ...answer, ...record, ...changesOf(fresh.summary), pushed: brought.images };
+  return await commitPlan(context, given, { file, done, proposal, atOnce, filterPlan });
+}
+
+async function commitPlan(
+  context: OperationContext,
+  given: ApplyParams,
+  {
+    file,
+    done,
+    proposal,
+    atOnce,
+    filterPlan,
+  }: {
+    readonly file: DesiredFile;
+    readonly done: ApplyAnswer;
+    readonly proposal: ReturnType<typeof proposeAfter>;
+    readonly atOnce: readonly string[];
+    readonly filterPlan: (plan: PlanAnswer) => PlanAnswer;
+  },
+): Promise<ApplyAnswer> {
+  const node = nodeOf(context);
   const isWaiting = given.wait || given.watchMs !== undefined;
   if (given.noPlan)
     return isWaiting ? { ...done, ...(await waitForReplication(context, done, given)) } : done;
@@ -185,6 +202,18 @@ export async function applyParsed(
     plan.services,
   );
   return await waitUntilRunning(context, given, file, { ...done, plan });
+}
+
+/** `write` stores the new secrets, which the fork needs. */
+async function runInFork(
+  context: OperationContext,
+  { fork: name = '', source: project = '', branch }: ApplyParams,
+  { edit, write }: { readonly edit: Edit; readonly write: () => Promise<unknown> },
+  preview: ApplyAnswer,
+): Promise<ApplyAnswer> {
+  await write();
+  const fork = await forkHooks()!.start(context, { name, project, branch, edit });
+  return { ...preview, changed: 0, plan: null, fork };
 }
 
 async function writeFileEdit(

@@ -10,9 +10,22 @@ import { previewedBy } from '../preview-names.ts';
 import { liveForks } from '../service.ts';
 import { forkName, freeName, untilKnown } from './fork.ts';
 import { failWith, hostsOfRole, hostsWithData, launch, type Launch } from './launch.ts';
+import { reportsOn } from '../../../daemon/health/state/replicas.ts';
+import { isOnline } from '../../../crdt/model.ts';
+import { type Storage } from '../../../crdt/objects.ts';
+import { type NodeApi } from '../../../daemon/node-api.ts';
 
 function putsOf({ puts }: Edit): Launch['puts'] {
   return [...puts];
+}
+
+/** A commit that corrects a first deployment must not wait for data that will never exist. */
+function isUnused(node: NodeApi, storage: Storage): boolean {
+  const reports = reportsOn(node, storage);
+  const isEmpty = reports.every(
+    ({ host, row }) => isOnline(host) && (row?.epoch ?? 0) + (row?.use ?? 0) === 0,
+  );
+  return isEmpty && hostsWithData(node, storage).length === 0;
 }
 
 export const rehearse: ForkHooks['rehearse'] = async (context, { project, edit }, log) => {
@@ -23,7 +36,7 @@ export const rehearse: ForkHooks['rehearse'] = async (context, { project, edit }
     return null;
   };
   const storage = node.envView().storage.get(project);
-  if (storage === undefined)
+  if (storage === undefined || isUnused(node, storage))
     return await report(`${project} has no data yet, so it is not rehearsed`);
   const startedMs = context.clock.monotonicMs();
   await report(`rehearsing the deployment on a fork of ${project}`);

@@ -21,7 +21,7 @@ import { lastBackupOf } from '../../backups/service.ts';
 import { findReadable } from '../../storage/service.ts';
 import type { ForkAnswer, VerificationRow } from '../answers.ts';
 import commands from '../commands.ts';
-import { verificationName } from '../host/verifier.ts';
+import { verificationName } from '../runner/verifier.ts';
 import { forkRows } from '../rows.ts';
 import { settingPut } from '../schema.ts';
 import { liveForks, verificationOf, verificationRow } from '../service.ts';

@@ -11,6 +11,7 @@ import { backupHostsOf } from '../../storage/service.ts';
 import type { HostAnswer } from '../answers.ts';
 import { forksLevel } from '../schema.ts';
 import { liveForks } from '../service.ts';
+import { reportsOn } from '../../../daemon/health/state/replicas.ts';
 
 /** By project. A verification has a fixed name, so there is only one. */
 export const forksMax = { manual: 3, rehearsal: 2, preview: 5, verification: 1 } as const;
@@ -32,7 +33,12 @@ export function hostsWithData(node: NodeApi, storage: Storage): readonly HostVie
       `${storage.name} is an iSCSI volume, which cannot be forked`,
       'see `trellis volume --help`',
     );
-  return backupHostsOf(node, storage);
+  const hosts = backupHostsOf(node, storage);
+  if (hosts.length > 0) return hosts;
+  // Without a primary, a fork gets the last replica.
+  return reportsOn(node, storage).flatMap(({ host, row }) =>
+    isOnline(host) && (row?.epoch ?? 0) > 0 ? host : [],
+  );
 }
 
 /** Returns the hosts of a role, starting with those that run the fewest forks. */
@@ -61,7 +67,7 @@ export async function launch(
   const earlier = liveForks(node).find((one) => one.name === name);
   if (
     node.envView().storage.has(name) ||
-    (earlier && !(purpose === 'preview' && own.includes(earlier)))
+    (earlier && !(purpose === 'preview' && own.some(({ id }) => id === earlier.id)))
   )
     throw fail(`the name ${name} is in use`, `see \`trellis project forks ${project}\``);
   if (earlier === undefined && own.length >= forksMax[purpose])

@@ -13,9 +13,9 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { findReadable } from '../../storage/service.ts';
 import commands from '../commands.ts';
-import { forksKey } from '../host/forks.ts';
-import { startFork, timeoutMsDefault, type StartRequest } from '../host/start.ts';
-import { verifyBackup } from '../host/verifier.ts';
+import { forksKey } from '../runner/forks.ts';
+import { startFork, timeoutMsDefault, type StartRequest } from '../runner/start.ts';
+import { verifyBackup } from '../runner/verifier.ts';
 import { previewedBy, previewSource } from '../preview-names.ts';
 import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
 import { callOf } from '../../../daemon/commands/call.ts';

@@ -77,7 +77,7 @@ function forkCells(row: ForkRow) {
 function ForkDialog({ project }: { readonly project: string }) {
   const [at, fromBackup] = [useSignal(''), useSignal(false)];
   const start = async (): Promise<void> => {
-    const data = fromBackup.value ? { backup: 'latest' } : { at: optionalText(at.value) };
+    const data = fromBackup.value ? { backup: 'latest' } : { at: optionalText(at) };
     const { fork } = await callApi('project/fork', { project, ...data, noWait: true });
     actionNotice.value = { text: `Created fork ${fork?.name} with ${fork?.data}`, hash: null };
   };

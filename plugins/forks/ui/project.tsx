@@ -46,8 +46,8 @@ function rehearsalCells({ project, rehearses }: ForkSettingsRow) {
     word: `Turn ${state}`,
     done: `Turned rehearsals ${state}`,
   };
-  const Status = <>{rehearses ? 'Each deployment runs on a fork first' : 'Off'}</>;
-  return { Use: 'Rehearsals', Status, Actions: <ActionButton of={toggle} /> };
+  const Details = <>{rehearses ? 'Each deployment runs on a fork first' : 'Off'}</>;
+  return { Use: 'Rehearsals', Details, Actions: <ActionButton of={toggle} /> };
 }
 
 function verificationCells(row: VerificationRow) {
@@ -63,7 +63,7 @@ function verificationCells(row: VerificationRow) {
   };
   return {
     Use: 'Verified backups',
-    Status: (
+    Details: (
       <>
         {verifiedAt === null
           ? 'Never verified'
@@ -106,7 +106,7 @@ function previewCells(row: ForkSettingsRow) {
   const data = withData ? "production's data" : `empty data and the variables of ${source}`;
   return {
     Use: 'Previews',
-    Status: <>{branches === undefined ? 'Off' : `${branches.join(', ')}, with ${data}`}</>,
+    Details: <>{branches === undefined ? 'Off' : `${branches.join(', ')}, with ${data}`}</>,
     Actions: <AdminButton opens={<PreviewsDialog {...row} />} label="Branches…" />,
   };
 }
@@ -116,7 +116,7 @@ function PreviewsDialog({ project, previews }: ForkSettingsRow) {
   const withData = useSignal(previews?.withData ?? false);
   const outgoing = useSignal(previews?.allowsOutgoing ?? false);
   const save = async (): Promise<void> => {
-    const branches = splitItems(patterns.value);
+    const branches = splitItems(patterns);
     const options = {
       withData: withData.value,
       allowOutgoing: outgoing.value,

@@ -5,7 +5,7 @@
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { utcSecond } from '../../../daemon/base/timestamps.ts';
-import { bytesIn } from '../../../daemon/system/disk-usage.ts';
+import { bytesIn, diskSpaceAt, type DiskSpace } from '../../../daemon/system/disk-usage.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
 import type { Timers } from '../../timers.ts';
 import { deleteSubvolumes, isSubvolume, noTimeoutMs, run, snapshot } from './btrfs/commands.ts';
@@ -127,6 +127,7 @@ export async function fillForkDirectory(
 ): Promise<void> {
   const parent = join(dirname(await resolveLinks(path)), '.forks');
   const directory = join(parent, request.name);
+  await mkdir(dirname(parent), { recursive: true });
   await request.onDirectory(directory);
   await mkdir(parent, { recursive: true, mode: 0o700 });
   await mkdir(directory, { mode: 0o755 });
@@ -134,6 +135,13 @@ export async function fillForkDirectory(
   await whileSpaceLasts(request.timers, directory, request.signal, (signal) =>
     fill(directory, signal),
   );
+}
+
+/** Returns the space where a copy is or will be. For a pool, the disk that it can grow on comes last. */
+export async function spaceForFork(directory: string): Promise<readonly DiskSpace[]> {
+  const pool = Pool.holding(dirname(directory));
+  const paths = [dirname(dirname(directory)), ...(pool === null ? [] : [dirname(pool.mountPoint)])];
+  return await Promise.all(paths.map((path) => diskSpaceAt(path)));
 }
 
 export async function removeForkData(directory: string): Promise<void> {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { forkInstances, omissions } from '../../../plugins/forks/host/render.ts';
-import { memoryShortage } from '../../../plugins/forks/host/resources.ts';
+import { forkInstances, omissions } from '../../../plugins/forks/runner/render.ts';
+import { memoryShortage } from '../../../plugins/forks/runner/resources.ts';
 import { matchesBranch, subdomainsOf } from '../../../plugins/forks/preview-names.ts';
 import { createSnapshot, retain } from '../../../plugins/storage/host/btrfs/snapshots.ts';
 

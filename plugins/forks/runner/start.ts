@@ -1,6 +1,5 @@
 /** Starts a fork on this host: checks that it fits, prepares its data, and waits for its services. */
 import { randomBytes } from 'node:crypto';
-import { dirname } from 'node:path';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
@@ -16,10 +15,10 @@ import { backupsKey, openBackup } from '../../backups/service.ts';
 import { dockerKey } from '../../docker/plugin.ts';
 import { readJobResults } from '../../docker/status/job-results.ts';
 import { fillForkDirectory, storageDataKey, type ForkDataRequest } from '../../storage/service.ts';
-import type { HostAnswer } from '../answers.ts';
+import { type HostAnswer, type ForkRow } from '../answers.ts';
 import type { ForkInfo } from '../fact.ts';
 import { forkRow } from '../rows.ts';
-import { keyOf } from '../service.ts';
+import { keyOf, copyName } from '../service.ts';
 import type { Fork, Forks } from './forks.ts';
 import { outcomeOf } from './outcome.ts';
 import { forkInstances, omissions, renderServices, selectServices } from './render.ts';
@@ -79,18 +78,7 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
   let fork = earlier;
   let isKept = isUpdate;
   try {
-    if (dryRun) {
-      const data = await prepareData(forks, null, request, planned.storage);
-      const row = forkRow(
-        node,
-        { ...fresh, data, state: 'preparing', reason: null, instances: [], relays: {} },
-        host,
-      );
-      const services = planned.services.map(
-        ({ name }) => `${info.name}-${keyOf(info.source, name)}`,
-      );
-      return { fork: { ...row, services }, output: [], notes };
-    }
+    if (dryRun) return { fork: await preview(forks, request, planned, fresh), output: [], notes };
     fork ??= await forks.add(fresh);
     const signal = AbortSignal.any([request.signal, fork.ended.signal]);
     const preparing = isUpdate
@@ -132,6 +120,19 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
         .remove(fork, 'it has ended')
         .catch((error: unknown) => request.progress(reasonOf(error)));
   }
+}
+
+async function preview(
+  forks: Forks,
+  request: StartRequest,
+  planned: Planned,
+  fresh: ForkInfo,
+): Promise<ForkRow> {
+  const { node } = forks.context.member;
+  const data = await prepareData(forks, null, request, planned.storage);
+  const report = { ...fresh, data, reason: null, instances: [], relays: {} };
+  const row = forkRow(node, { ...report, state: 'preparing' }, selfHost(node).name);
+  return { ...row, services: planned.services.map(({ name }) => copyName(fresh, name)) };
 }
 
 function plan({ context }: Forks, { info, puts = [], only }: StartRequest): Planned {
@@ -197,9 +198,7 @@ async function prepareData(
     timers: context.timers,
     dryRun: fork === null,
     onDirectory: async (directory) => {
-      const shortage =
-        (await diskShortage(dirname(directory), 3)) ??
-        (await diskShortage(dirname(dirname(directory)), 3));
+      const shortage = await diskShortage(directory, 3);
       if (shortage !== null) throw new Obstacle(shortage);
       await forks.update(fork!, { directory });
     },

@@ -7,8 +7,8 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { orNull } from '../../../daemon/base/system-calls.ts';
-import { diskSpaceAt } from '../../../daemon/system/disk-usage.ts';
 import { cgroupParentOf } from '../../docker/containers/spec.ts';
+import { spaceForFork } from '../../storage/service.ts';
 
 /** The lowest weights of cgroup v2 and v1. A kernel has only some of these files. */
 const weights = {
@@ -72,7 +72,8 @@ export function memoryShortage(bytes: number, reserves: number): string | null {
 
 /** Production's snapshots are deleted below twice the disk's reserve, so forks give way before that. */
 export async function diskShortage(directory: string, reserves: number): Promise<string | null> {
-  const space = await orNull(diskSpaceAt(directory));
-  if (space === null || space.freeBytes >= reserves * space.floorBytes) return null;
-  return `${formatBytes(space.freeBytes)} of disk space is free, and ${formatBytes(reserves * space.floorBytes)} is needed`;
+  const spaces = await spaceForFork(directory);
+  const { freeBytes, floorBytes } = spaces.at(-1)!;
+  if (spaces.some((one) => one.freeBytes >= reserves * one.floorBytes)) return null;
+  return `${formatBytes(freeBytes)} of disk space is free, and ${formatBytes(reserves * floorBytes)} is needed`;
 }

@@ -67,6 +67,8 @@ export interface Fork {
   /** The work that fills its directory. */
   preparing: Promise<unknown>;
   wasPrimary: boolean;
+  /** The error that was logged last. */
+  fault?: string;
 }
 
 export class Forks {
@@ -227,10 +229,10 @@ export class Forks {
             fork.sandbox === null ? this.#run(fork) : this.#maintain(fork),
           );
       } catch (error) {
-        this.context.log.warn('fork.not-maintained', {
-          fork: fork.record.name,
-          reason: reasonOf(error),
-        });
+        const reason = reasonOf(error);
+        if (reason !== fork.fault)
+          this.context.log.warn('fork.not-maintained', { fork: fork.record.name, reason });
+        fork.fault = reason;
       }
     this.publish();
     if (this.#forks.size + this.#removed.length > 0) return;

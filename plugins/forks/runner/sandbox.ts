@@ -12,7 +12,7 @@ import { secretSource, type DesiredInstance, type ItemFailure } from '../../api.
 import type { ContainerRuntime } from '../../container-runtime.ts';
 import { dockerKey, type RunningDocker } from '../../docker/plugin.ts';
 import type { SecretSource } from '../../secrets-api.ts';
-import type { Timers } from '../../timers.ts';
+import { Timers } from '../../timers.ts';
 import type { ForkInfo } from '../fact.ts';
 
 const retryMs = 1_000;
@@ -147,7 +147,7 @@ export class Sandbox {
   /** Removes the containers, the network and the state. Rejects if the engine does not respond. */
   async destroy(): Promise<void> {
     this.#timers.stop();
-    const signal = AbortSignal.timeout(purgeMsMax);
+    const signal = new Timers(this.#context.clock).timeout(purgeMsMax);
     try {
       await this.#docker.purge(signal);
     } catch (error) {
