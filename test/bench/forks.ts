@@ -107,7 +107,7 @@ async function measureProduction(context: BenchContext, cluster: BundleCluster):
   const client = await bed.grow({ engine: false, hasTrellis: false });
   await importImage(hosts[0]!, postgresImage, 'postgres:15');
   await apply(cluster, orders.ordersServices(orders.firstMigration), ['--init-on', 'h1', '--wait']);
-  await cluster.trellis(0, ['exec', 'shop-db', '--', ...orders.pgbenchInit], 600_000);
+  await hosts[0]!.mustExec(`trellis exec shop-db -- ${orders.pgbenchInit}`, { timeoutMs: 600_000 });
   await hosts[0]!.mustExec(`${orders.postgresClient('psql', hosts[0]!)} -c CHECKPOINT`, {
     timeoutMs: 600_000,
   });

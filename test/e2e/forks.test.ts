@@ -39,6 +39,12 @@ async function sql(service: string, query: string, index = 0): Promise<string> {
   return stdout.trim();
 }
 
+const untilProtected = (index: number) =>
+  eventually(
+    async () => (await cluster.trellis(index, ['status'])).stdout.includes('1 protected'),
+    wait,
+  );
+
 const production = () => host(0).mustExec('trellis exec shop-web -- cat /version /files/format');
 
 /** The server starts only on empty data, or on data of its own format. */
@@ -238,12 +244,13 @@ describe('forks', { timeout: 600_000 }, () => {
   });
 
   it('a migration that fails on 2 GB of real rows is stopped without a lost request, and its correction is deployed', async () => {
-    expect(
-      (await cluster.trellis(0, ['exec', 'shop-db', '--', ...orders.pgbenchInit], 400_000)).code,
-    ).toBe(0);
+    const fill = `trellis exec shop-db -- ${orders.pgbenchInit}`;
+    await host(0).mustExec(fill, { timeoutMs: 400_000 });
     expect(Number(await sql('shop-db', "SELECT pg_database_size('postgres')"))).toBeGreaterThan(
       2e9,
     );
+    await sql('shop-db', 'CHECKPOINT');
+    await untilProtected(0);
     const unique = 'CREATE UNIQUE INDEX by_email ON orders (email)';
     const deploy = async (migration: string): Promise<GitRow> => {
       const commit = await forge.push('shop', { 'compose.yaml': composeFile(migration) });
@@ -269,7 +276,11 @@ describe('forks', { timeout: 600_000 }, () => {
     );
 
     const corrected = `DELETE FROM orders WHERE id = 2; ${unique}`;
-    expect((await deploy(corrected)).state).toBe('deployed');
+    const { state } = await deploy(corrected);
+    expect({ state, log: await output('project deployments shop --log') }).toMatchObject({
+      state: 'deployed',
+      log: expect.stringContaining('CREATE INDEX'),
+    });
     expect((await latest()).plan[0]).toContain('rehearsed on');
     expect(
       await sql('shop-db', "SELECT count(*) FROM pg_indexes WHERE indexname = 'by_email'"),
@@ -278,15 +289,13 @@ describe('forks', { timeout: 600_000 }, () => {
   });
 
   it('a standby takes over while it runs a fork, and neither gets the writes of the other', async () => {
+    await untilProtected(0);
     const { fork } = await json<ForkAnswer>('project fork shop --service db');
     await sql('shop-fork-db', 'DELETE FROM orders');
     const [lost, standby] = [await primary(), indexOf(fork!.host)];
     expect(standby).not.toBe(lost);
     await cluster.login(standby);
-    await eventually(
-      async () => (await cluster.trellis(standby, ['status'])).stdout.includes('1 protected'),
-      wait,
-    );
+    await untilProtected(standby);
     await host(lost).powerCut();
     await eventually(
       async () => (await sql('shop-db', 'SELECT count(*) FROM orders', standby)) === '2',

@@ -34,11 +34,11 @@ export function ordersServices(migration: string): Record<string, object> {
 /** Returns the start of a shell command that runs one of this machine's PostgreSQL clients. */
 export function postgresClient(program: string, server: LocalHost): string {
   const [version] = readdirSync('/usr/lib/postgresql');
-  return `PGCONNECT_TIMEOUT=1 PGPASSWORD=${ordersPassword} /usr/lib/postgresql/${version}/bin/${program} -h ${server.ip} -U postgres`;
+  return `PGCONNECT_TIMEOUT=1 PGDATABASE=postgres PGPASSWORD=${ordersPassword} /usr/lib/postgresql/${version}/bin/${program} -h ${server.ip} -U postgres`;
 }
 
 /** A scale of 135 makes 2 GB. */
-export const pgbenchInit = ['pgbench', '-U', 'postgres', '-iq', '-I', 'dtGp', '-s', '135'];
+export const pgbenchInit = 'pgbench -U postgres -iq -I dtGp -s 135 postgres';
 
 /** Runs 50 transactions a second until `work` ends, and returns their latencies in milliseconds. Rejects if one fails. */
 export async function underPgbench<T>(

@@ -1,6 +1,6 @@
 /** Keeps this host's forks: their records, their isolation, and their removal when they expire or production needs the host. */
 import { existsSync } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { FactOf } from '../../../crdt/facts/topic.ts';
@@ -122,11 +122,10 @@ export class Forks {
   }
 
   /** Records a fork before anything is created for it. */
-  async add(info: ForkInfo): Promise<Fork> {
+  /** The caller must save the fork with `update` before it creates anything for it. */
+  add(info: ForkInfo): Fork {
     const fork = this.#track({ ...info, directory: null, wanted: null });
     this.#removed = this.#removed.filter(({ name }) => name !== info.name);
-    await this.update(fork, {});
-    await mkdir(this.markerOf(info), { recursive: true });
     return fork;
   }
 

@@ -1,10 +1,12 @@
 /** Starts a fork on this host: checks that it fits, prepares its data, and waits for its services. */
 import { randomBytes } from 'node:crypto';
+import { mkdir } from 'node:fs/promises';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
+import { isCode } from '../../../daemon/base/system-calls.ts';
 import { utcSecond } from '../../../daemon/base/timestamps.ts';
 import { selfHost } from '../../../daemon/member/self.ts';
 import { deployedBy } from '../../../daemon/operations/deployments/new-deployment.ts';
@@ -79,7 +81,9 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
   let isKept = isUpdate;
   try {
     if (dryRun) return { fork: await preview(forks, request, planned, fresh), output: [], notes };
-    fork ??= await forks.add(fresh);
+    fork ??= forks.add(fresh);
+    await forks.update(fork, {});
+    await mkdir(forks.markerOf(fork.record), { recursive: true });
     const signal = AbortSignal.any([request.signal, fork.ended.signal]);
     const preparing = isUpdate
       ? fork.record.data
@@ -110,6 +114,8 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
     request.signal.throwIfAborted();
     if (error instanceof Obstacle)
       return { fork: null, obstacle: error.message, output: [], notes };
+    if (isCode(error, 'ENOSPC', 'EDQUOT'))
+      return { fork: null, obstacle: 'its disk is full', output: [], notes };
     if (fork?.ended.signal.aborted)
       return { fork: null, obstacle: reasonOf(fork.ended.signal.reason), output: [], notes };
     throw error;

@@ -23,7 +23,12 @@ export function judge(wanted: DesiredInstance, instances: readonly InstanceFact[
   if (state === 'failed') return as('failing', `cannot start: ${reason}`);
   if (fact.reasonCode === 'dependency') return as('waiting', reason ?? 'is waiting');
   if (fact.spec !== spec) return as('starting', reason ?? 'is being created');
-  if (whenEnded !== undefined && state === 'exited' && lastEnd?.exitCode === 0)
+  // An exit can be known before the container's state shows it.
+  if (
+    whenEnded !== undefined &&
+    lastEnd?.exitCode === 0 &&
+    (state === 'exited' || whenEnded === 'never')
+  )
     return as('ready', 'has finished');
   if (whenEnded === 'never' && lastEnd !== undefined)
     return as('failed', `failed with ${lastEnd.text}`);

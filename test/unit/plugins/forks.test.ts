@@ -3,6 +3,7 @@ import { forkInstances, omissions } from '../../../plugins/forks/runner/render.t
 import { memoryShortage } from '../../../plugins/forks/runner/resources.ts';
 import { matchesBranch, subdomainsOf } from '../../../plugins/forks/preview-names.ts';
 import { createSnapshot, retain } from '../../../plugins/storage/host/btrfs/snapshots.ts';
+import { judge } from '../../../plugins/forks/runner/state-of.ts';
 
 describe('the container of a fork', () => {
   const settings = {
@@ -108,4 +109,17 @@ test('a snapshot is kept for each of the last ten minutes, and for every five of
   }
   expect(all.length).toBeLessThanOrEqual(26);
   expect([...retain(all, { hourly: 0 }, []).values()]).not.toContain('recent');
+});
+
+describe('the state of a job in a fork', () => {
+  test.each([
+    ['running', 0, 'ready'],
+    ['exited', 0, 'ready'],
+    ['running', 1, 'failed'],
+    ['exited', 1, 'failed'],
+  ])('a container that is listed as %s with exit code %i is %s', (state, exitCode, expected) => {
+    const job = { service: 'migrate', instance: 'migrate-0', spec: 'a', whenEnded: 'never' };
+    const fact = { ...job, state, lastEnd: { exitCode, text: `exit code ${exitCode}` } };
+    expect(judge(job as never, [fact as never]).state).toBe(expected);
+  });
 });
