@@ -1,4 +1,4 @@
-import { type VerificationRow } from '../forks/answers.ts';
+import type { VerificationRow } from '../forks/service.ts';
 /** The responses of the `repository` and `backup` commands. Times are in ISO 8601 format. */
 
 /** The data in a backup. */

@@ -2,10 +2,8 @@
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { Check } from '../../daemon/health/check.ts';
 import { forkable } from './forkable.ts';
+import { rehearse, start } from './operations/deployments.ts';
 import { instancesOfForks, verificationOf } from './service.ts';
-
-// The operations import the hooks of all plugins.
-const load = () => import('./operations/deployments.ts');
 
 const unverified: Check['find'] = (node) =>
   [...node.envView().storage.values()].flatMap((storage) => {
@@ -25,11 +23,11 @@ export default defineHooks({
   forks: {
     instances: instancesOfForks,
     forkable,
-    start: async (...given) => await (await load()).start(...given),
+    start,
     rehearse: async (context, deployment, log) => {
-      const { rehearse } = context.node?.envView().forkSettings?.get(deployment.project) ?? {};
-      if (!(context.editing?.rehearse ?? rehearse)) return null;
-      return await (await load()).rehearse(context, deployment, log);
+      const settings = context.node?.envView().forkSettings?.get(deployment.project);
+      if (!(context.editing?.rehearse ?? settings?.rehearse)) return null;
+      return await rehearse(context, deployment, log);
     },
   },
 });

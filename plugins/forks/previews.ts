@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { reasonOf } from '../../daemon/base/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
-import { applyCommit, BadCommit, gitTopic, limitFlags, Remote } from '../git/service.ts';
+import { gitProjects, type Remote } from '../git/service.ts';
 import type { GitProject } from '../git/schema.ts';
 import { announce } from '../notifications/service.ts';
 import { backoff } from '../timers.ts';
@@ -89,7 +89,7 @@ export class PreviewPoller {
 
   #triggerOf(git: GitProject, settings: Previews): string {
     const pushes = this.#node
-      .facts(gitTopic)
+      .facts(gitProjects.topic)
       .flatMap(({ value }) => value.pushes[git.project] ?? []);
     return [this.#setupOf(git, settings), ...pushes].join();
   }
@@ -162,8 +162,13 @@ export class PreviewPoller {
             (error: unknown) => error,
           );
       const error = cause === null ? null : reasonOf(cause).slice(0, 1_500);
-      turn.attempts.set(one.name, { ...one, version, error, isFinal: cause instanceof BadCommit });
-      if (cause instanceof BadCommit)
+      turn.attempts.set(one.name, {
+        ...one,
+        version,
+        error,
+        isFinal: gitProjects.isBadCommit(cause),
+      });
+      if (gitProjects.isBadCommit(cause))
         announce(
           this.#node,
           'preview.failed',
@@ -184,7 +189,7 @@ export class PreviewPoller {
       ? await readSecret(context, automationSecret('git', project))
       : null;
     const runDir = join(context.runDir, `git-${this.#node.self.host.slice(0, 8)}`);
-    return new Remote({
+    return gitProjects.openRemote({
       source: { ...source, branch },
       credentials,
       runDir,
@@ -218,8 +223,8 @@ export class PreviewPoller {
       const signal = AbortSignal.any([stopped, lease.signal]);
       try {
         const commit = await (await this.#remoteOf(git, branch, signal)).checkOut(directory, head);
-        const flags = [...limitFlags(view), `--fork=${name}`, `--branch=${branch}`];
-        await applyCommit(
+        const flags = [...gitProjects.limitFlags(view), `--fork=${name}`, `--branch=${branch}`];
+        await gitProjects.applyCommit(
           { project, source },
           { directory, stateDir, commit, socket: context.socket, token, signal, flags },
         );

@@ -8,6 +8,8 @@ import type { VerificationRow } from './answers.ts';
 import { forksTopic, type ForkInfo, type ForkReport, type Verification } from './fact.ts';
 import { type InstanceFact } from '../../crdt/facts/instances-fact.ts';
 
+export type { VerificationRow } from './answers.ts';
+
 export { forksTopic };
 
 export type HostedFork = ForkReport & { readonly host: HostView };
@@ -83,4 +85,8 @@ export function verificationRow(node: NodeApi, storage: Storage): VerificationRo
     backup: last?.backup ?? null,
     error: last?.error ?? null,
   };
+}
+
+export function verificationName(project: string): string {
+  return `${project}-verification`;
 }

@@ -4,11 +4,22 @@ import type { EnvView } from '../../crdt/model.ts';
 import { recordPuts } from './schema.ts';
 import { fingerprintOf, isBuiltImage } from './drift.ts';
 import { randomToken } from '../../daemon/trust/text-forms.ts';
+import { applyCommit } from './apply-commit.ts';
+import { limitFlags } from './build-limits.ts';
+import { BadCommit, Remote } from './remote.ts';
+import { findGitProject, gitTopic } from './status.ts';
 
-export { applyCommit } from './apply-commit.ts';
-export { limitFlags } from './build-limits.ts';
-export { BadCommit, Remote } from './remote.ts';
-export { findGitProject, gitTopic } from './status.ts';
+export type { Remote } from './remote.ts';
+
+/** Reads and deploys the commits of a project's repository. */
+export const gitProjects = {
+  find: findGitProject,
+  topic: gitTopic,
+  openRemote: (...options: ConstructorParameters<typeof Remote>): Remote => new Remote(...options),
+  applyCommit,
+  limitFlags,
+  isBadCommit: (error: unknown): boolean => error instanceof BadCommit,
+} as const;
 
 /** Requests a deployment of each project whose built images were not in the backup. Their absence is not drift. */
 export function rebuildPuts(view: EnvView): readonly LeafPut[] {

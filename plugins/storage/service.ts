@@ -29,16 +29,20 @@ import { reportsOn } from '../../daemon/health/state/replicas.ts';
 import type { HostTools } from '../../daemon/operations/tools.ts';
 import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
 import { instanceRows } from '../../daemon/health/state/host-rows.ts';
+import { fillForkDirectory, removeForkData, spaceForFork } from './host/fork-data.ts';
+import { findReadable } from './operations/find-quarantined.ts';
 
 export type { StorageView } from './host/backup-view.ts';
-export {
-  fillForkDirectory,
-  removeForkData,
-  spaceForFork,
-  type ForkDataRequest,
-} from './host/fork-data.ts';
-export { findReadable } from './operations/find-quarantined.ts';
+export type { ForkDataRequest } from './host/fork-data.ts';
 export type { KeptData } from './host/replicator.ts';
+
+/** The directories that forks run on. They outlive the storage's presence on a host, so they are not part of its key. */
+export const forkDirectories = {
+  fill: fillForkDirectory,
+  remove: removeForkData,
+  space: spaceForFork,
+  findQuarantined: findReadable,
+} as const;
 
 export const storageDataKey: PluginKey<Pick<RunningStorage, 'withView' | 'replaceData' | 'fork'>> =
   storageKey;

@@ -12,6 +12,7 @@ import { forgeLogin, startForge } from '../testbed/forge.ts';
 import { makeImage } from '../testbed/image.ts';
 import * as orders from '../testbed/orders-project.ts';
 import { postgresImage } from '../testbed/postgres-image.ts';
+import { readBlocks } from '../testbed/guide.ts';
 
 let cluster: TestCluster;
 let builder: LocalHost;
@@ -38,6 +39,10 @@ async function sql(service: string, query: string, index = 0): Promise<string> {
   if (code !== 0) throw new Error(stderr);
   return stdout.trim();
 }
+
+const guide = readBlocks('try-on-a-copy').flatMap(({ text }) => text.split('\n'));
+const guideLine = (part: string) => guide.find((line) => line.includes(part))!;
+const follow = (line: string) => host(0).mustExec(`cd /root; ${line}`, { timeoutMs: 300_000 });
 
 const untilProtected = (index: number) =>
   eventually(
@@ -95,7 +100,7 @@ beforeAll(async () => {
   await forge.push('shop', { 'compose.yaml': composeFile(orders.firstMigration) });
   host(0).writeFile('/root/login', forgeLogin);
   await json(`git add shop ${forge.httpUrl('shop')} --interval 10s --credentials-file /root/login`);
-  await json('project rehearse shop on');
+  await follow(guideLine('project rehearse'));
   await sql(
     'shop-db',
     "INSERT INTO orders VALUES (1, 'a@example.com'), (2, 'a@example.com'), (3, 'c@example.com')",
@@ -135,7 +140,7 @@ describe('forks', { timeout: 600_000 }, () => {
       `yes | dd of=/srv/trellis/shop/volumes/data/${file} bs=512 count=1 iflag=fullblock conv=notrunc,fsync`,
     );
     await json('backup run shop');
-    await json('backup verify shop --every 1m');
+    await follow(guideLine('--every 7d').replace('7d', '1m'));
     const alertOf = async () =>
       (await json<{ kind: string; text: string }[]>('alert ls', 1)).find(
         ({ kind }) => kind === 'backup-unverified',
@@ -162,12 +167,9 @@ describe('forks', { timeout: 600_000 }, () => {
       for (const { at } of snapshots) if (at > before) later.add(at);
       return later.size > 6;
     }, wait);
-    await host(0).mustExec(
-      `set -e; trellis project fork shop --at ${before} --service db
-      trellis exec shop-fork-db -- pg_dump -U postgres --data-only --table orders > /root/orders.sql
-      trellis exec -i shop-db -- psql -U postgres < /root/orders.sql`,
-      { timeoutMs: 120_000 },
-    );
+    await follow(guideLine('--at 10m').replace('10m', before));
+    await follow(guideLine('> orders.sql'));
+    await follow(guideLine('< orders.sql'));
     expect(await sql('shop-db', 'SELECT count(*) FROM orders')).toBe('3');
   });
 
@@ -195,9 +197,9 @@ describe('forks', { timeout: 600_000 }, () => {
 
   it("a branch answers under its subdomain without production's secrets, until it is deleted", async () => {
     await json('project grant shop-preview --image postgres');
-    await json('project set-variables shop-preview DB_PASSWORD=preview-walrus-3');
-    await json('site add *.preview.example.com --service shop-web --forks --tls off --yes');
-    await json('git previews shop --branch feature/*');
+    await follow(guideLine('set-variables shop-preview'));
+    await follow(`${guideLine('site add')} --tls off --yes`);
+    await follow(guideLine('git previews'));
     const push = async (branch: string, environment: object): Promise<void> => {
       forgeHost.writeFile(
         '/srv/work/shop/compose.yaml',
@@ -213,7 +215,10 @@ describe('forks', { timeout: 600_000 }, () => {
     await push('feature/Cart', { GREETING: 'cart' });
     await push('feature/thief', { GREETING: '{{secret.shop.DB_PASSWORD}}' });
     await push('other', {});
-    await eventually(async () => (await visit('feature-cart')) === 'cart preview-walrus-3\n', wait);
+    await eventually(
+      async () => (await visit('feature-cart')) === 'cart only-for-previews\n',
+      wait,
+    );
     await eventually(
       async () => (await sql('shop-feature-cart-db', 'SELECT count(*) FROM orders')) === '0',
       wait,

@@ -21,7 +21,6 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'upgrade approve',
     ],
   ],
-  ['It is a step of `project fork`', ['project start-fork', 'project remove-fork']],
   ['It only acknowledges or notifies', ['alert ack', 'host ack', 'channel *', 'check *']],
   [
     'It configures the network or the operating system, which simulated hosts lack',

@@ -18,13 +18,12 @@ import {
 import { parseTime, timeParam } from '../../../daemon/operations/time-param.ts';
 import { waitAtMost } from '../../../daemon/operations/until.ts';
 import { lastBackupOf } from '../../backups/service.ts';
-import { findReadable } from '../../storage/service.ts';
+import { forkDirectories } from '../../storage/service.ts';
 import type { ForkAnswer, VerificationRow } from '../answers.ts';
 import commands from '../commands.ts';
-import { verificationName } from '../runner/verifier.ts';
 import { forkRows } from '../rows.ts';
 import { settingPut } from '../schema.ts';
-import { liveForks, verificationOf, verificationRow } from '../service.ts';
+import { liveForks, verificationName, verificationOf, verificationRow } from '../service.ts';
 import { assertLevel, failWith, hostsOfRole, hostsWithData, launch } from './launch.ts';
 
 type Given = ParamsOf<(typeof commands)['project fork']>;
@@ -113,7 +112,12 @@ function hostsFor(context: OperationContext, storage: Storage, given: Given): re
   const [node, { on, backup, quarantined }] = [nodeOf(context), given];
   if (quarantined !== undefined)
     return [
-      findReadable(context, { name: storage.name, aside: quarantined, host: on, here: false }).host,
+      forkDirectories.findQuarantined(context, {
+        name: storage.name,
+        aside: quarantined,
+        host: on,
+        here: false,
+      }).host,
     ];
   const hosts = backup === undefined ? hostsWithData(node, storage) : backupHosts(context, storage);
   if (on === undefined) return hosts;

@@ -11,7 +11,7 @@ import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { findReadable } from '../../storage/service.ts';
+import { forkDirectories } from '../../storage/service.ts';
 import commands from '../commands.ts';
 import { forksKey } from '../runner/forks.ts';
 import { startFork, timeoutMsDefault, type StartRequest } from '../runner/start.ts';
@@ -131,7 +131,7 @@ function requestOf(context: OperationContext, given: Given): StartRequest {
     only: given.services,
     noWait: given.noWait,
     dryRun: given.dryRun,
-    quarantined: aside ? findReadable(context, aside).directory : undefined,
+    quarantined: aside ? forkDirectories.findQuarantined(context, aside).directory : undefined,
     signal: context.signal,
     progress: (text) => context.progress(text),
   };

@@ -7,7 +7,7 @@ import {
   type Operation,
   type OperationContext,
 } from '../../../daemon/operations/operation.ts';
-import { findGitProject } from '../../git/service.ts';
+import { gitProjects } from '../../git/service.ts';
 import { removeAutomation, setUpAutomation } from '../../tokens/service.ts';
 import type { ForkSettingsRow } from '../answers.ts';
 import commands from '../commands.ts';
@@ -44,7 +44,7 @@ async function setPreviews(
   given: ParamsOf<(typeof commands)['git previews']>,
 ): Promise<ForkSettingsRow> {
   const [node, { project, branches = [], withData, isPublic, off }] = [nodeOf(context), given];
-  findGitProject(node, project);
+  gitProjects.find(node, project);
   const previews = { branches, withData, isPublic, allowsOutgoing: given.allowOutgoing };
   if (branches.length === 0 && !off) {
     if (withData || isPublic || given.allowOutgoing)

@@ -14,7 +14,7 @@ import { defineState, StateFile } from '../../../daemon/system/state.ts';
 import type { DesiredInstance, DesiredView, PluginKey } from '../../api.ts';
 import { announce } from '../../notifications/service.ts';
 import { bridgeNameOf } from '../../shared/bridge.ts';
-import { removeForkData } from '../../storage/service.ts';
+import { forkDirectories } from '../../storage/service.ts';
 import { forkShape, forksTopic, verificationShape } from '../fact.ts';
 import type { ForkInfo, ForkReport, Verification } from '../fact.ts';
 import { previewedBy } from '../preview-names.ts';
@@ -183,7 +183,7 @@ export class Forks {
       await fork.relays.keep(new Map(), new Set());
       if (wanted !== null)
         await (await this.#sandboxOf(fork)).destroy().finally(() => (fork.sandbox = null));
-      if (directory !== null) await removeForkData(directory);
+      if (directory !== null) await forkDirectories.remove(directory);
       await rm(this.markerOf({ id }), { recursive: true, force: true });
       this.#forks.delete(id);
       if (this.#forks.size === 0) await this.#tidyHost();

@@ -8,7 +8,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { orNull } from '../../../daemon/base/system-calls.ts';
 import { cgroupParentOf } from '../../docker/containers/spec.ts';
-import { spaceForFork } from '../../storage/service.ts';
+import { forkDirectories } from '../../storage/service.ts';
 
 /** The lowest weights of cgroup v2 and v1. A kernel has only some of these files. */
 const weights = {
@@ -72,7 +72,7 @@ export function memoryShortage(bytes: number, reserves: number): string | null {
 
 /** Production's snapshots are deleted below twice the disk's reserve, so forks give way before that. */
 export async function diskShortage(directory: string, reserves: number): Promise<string | null> {
-  const spaces = await spaceForFork(directory);
+  const spaces = await forkDirectories.space(directory);
   const { freeBytes, floorBytes } = spaces.at(-1)!;
   if (spaces.some((one) => one.freeBytes >= reserves * one.floorBytes)) return null;
   return `${formatBytes(freeBytes)} of disk space is free, and ${formatBytes(reserves * floorBytes)} is needed`;

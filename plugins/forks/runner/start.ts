@@ -16,7 +16,7 @@ import { secretSource, type DesiredInstance } from '../../api.ts';
 import { backupsKey, openBackup } from '../../backups/service.ts';
 import { dockerKey } from '../../docker/plugin.ts';
 import { readJobResults } from '../../docker/status/job-results.ts';
-import { fillForkDirectory, storageDataKey, type ForkDataRequest } from '../../storage/service.ts';
+import { forkDirectories, storageDataKey, type ForkDataRequest } from '../../storage/service.ts';
 import { type HostAnswer, type ForkRow } from '../answers.ts';
 import type { ForkInfo } from '../fact.ts';
 import { forkRow } from '../rows.ts';
@@ -219,14 +219,14 @@ async function prepareData(
     if (fork === null) return text;
     progress(`restoring ${text}`);
     await forks.update(fork, { data: text, backup: found.row.id });
-    await fillForkDirectory(storage.path, found.bytes, data, (into, stop) =>
-      found.writeTo(into, stop),
-    ).catch(asObstacle);
+    await forkDirectories
+      .fill(storage.path, found.bytes, data, (into, stop) => found.writeTo(into, stop))
+      .catch(asObstacle);
     return text;
   }
   if (info.source !== info.project || !context.member.node.envView().storage.has(info.source)) {
     if (fork !== null)
-      await fillForkDirectory(storage.path, 0, data, () => Promise.resolve()).catch(asObstacle);
+      await forkDirectories.fill(storage.path, 0, data, () => Promise.resolve()).catch(asObstacle);
     return 'empty data';
   }
   const made = await context.find(storageDataKey)!.fork(storage.id, data).catch(asObstacle);

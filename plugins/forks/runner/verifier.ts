@@ -3,15 +3,11 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
 import { lastBackupOf } from '../../backups/service.ts';
 import type { HostAnswer } from '../answers.ts';
-import { liveForks, verificationOf } from '../service.ts';
+import { liveForks, verificationName, verificationOf } from '../service.ts';
 import type { Forks } from './forks.ts';
 import { startFork, type StartRequest } from './start.ts';
 
 const retryMs = 3_600_000;
-
-export function verificationName(project: string): string {
-  return `${project}-verification`;
-}
 
 /** Records the result, unless the caller has canceled the attempt or wants to try another host. */
 export async function verifyBackup(

@@ -14,6 +14,9 @@ const names = operations.map(({ group, command }) => `${group}/${command}`);
  */
 const internal = new Set([
   'totp/prepare',
+  'project/fork-settings',
+  'project/remove-fork',
+  'project/start-fork',
   'audit/seen',
   'backup/download',
   'backup/write',

@@ -49,7 +49,8 @@ test('keeps 24 hourly, 7 daily and all manual snapshots after ten days of prunin
   // The snapshot from the hour before midnight counts as the daily one.
   expect(times('hourly')).toHaveLength(23);
   expect([times('hourly')[0], times('hourly').at(-1)]).toEqual(['10T0250', '11T0150']);
-  expect(all).toHaveLength(1 + 7 + 23 + 3);
+  expect(times('recent')).toEqual(['11T0130', '11T0140', '11T0200', '11T0210', '11T0220']);
+  expect(all).toHaveLength(1 + 7 + 23 + 5 + 1);
 });
 
 test('keeps the base snapshot of an offline host, even across an epoch change', () => {
