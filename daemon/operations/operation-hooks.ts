@@ -126,6 +126,8 @@ export interface ForkHooks {
       readonly branch?: string | undefined;
     },
   ): Promise<StartedFork>;
+  /** Lists the forks that run now. Each is deleted with the storage of its project. */
+  list(node: NodeApi): readonly { readonly name: string; readonly project: string }[];
   /** Lists the containers of a host's forks, under the names by which `logs` and `exec` reach them. */
   instances(node: NodeApi, host: HostView): readonly InstanceFact[];
 }

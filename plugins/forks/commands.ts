@@ -68,7 +68,9 @@ export default section('desired state', {
     ...runsFork,
     positionals: [projectArg],
     flags: [
-      stringFlag('as', 'NAME', 'Name of the fork (default: PROJECT-fork)', { isName: true }),
+      stringFlag('as', 'NAME', 'Name the fork PROJECT-NAME (default: PROJECT-fork)', {
+        isName: true,
+      }),
       stringFlag('at', 'TIME', 'Use the last snapshot before this time, such as 10m or 14:02', {
         max: 40,
       }),

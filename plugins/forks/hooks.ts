@@ -3,7 +3,7 @@ import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { Check } from '../../daemon/health/check.ts';
 import { forkable } from './forkable.ts';
 import { rehearse, start } from './operations/deployments.ts';
-import { instancesOfForks, verificationOf } from './service.ts';
+import { instancesOfForks, liveForks, verificationOf } from './service.ts';
 
 const unverified: Check['find'] = (node) =>
   [...node.envView().storage.values()].flatMap((storage) => {
@@ -21,6 +21,7 @@ const unverified: Check['find'] = (node) =>
 export default defineHooks({
   checks: [{ code: 'backup-unverified', find: unverified }],
   forks: {
+    list: liveForks,
     instances: instancesOfForks,
     forkable,
     start,

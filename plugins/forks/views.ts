@@ -47,7 +47,7 @@ export function verificationText({
       : `${project} last started on ${error === null ? `backup ${backup}` : 'a backup'} at ${utcSecond(Date.parse(verifiedAt))}`;
   const next =
     everyMs === null
-      ? `to verify regularly, run \`trellis backup verify ${project} --every 7d\``
+      ? `backups are not verified regularly; for that, run \`trellis backup verify ${project} --every 7d\``
       : `the latest backup is verified every ${formatDuration(everyMs)}`;
   return [last, ...(error === null ? [] : [`the last attempt failed: ${error}`]), next].join('; ');
 }

@@ -128,10 +128,8 @@ describe('forks', { timeout: 600_000 }, () => {
 
   it('a backup with a damaged file fails its verification and raises an alert', async () => {
     await json('backup run shop');
-    expect(await json('backup verify shop')).toMatchObject({
-      verifiedAt: expect.any(String),
-      error: null,
-    });
+    const good = await json<{ backup: string }>('backup verify shop');
+    expect(good).toMatchObject({ verifiedAt: expect.any(String), error: null });
     expect(await output('backup ls')).toContain('shop: last verified at');
 
     await sql('shop-db', 'CHECKPOINT');
@@ -147,6 +145,8 @@ describe('forks', { timeout: 600_000 }, () => {
       );
     expect((await eventually(alertOf, wait)).text).toContain('invalid page');
     await json('backup verify shop --off');
+    await json(`backup verify shop --from ${good.backup}`);
+    expect(await output('backup ls')).toContain('the last verification failed');
 
     await sql('shop-db', 'TRUNCATE archive');
     await json('backup run shop');

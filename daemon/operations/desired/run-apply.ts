@@ -141,7 +141,13 @@ export async function applyParsed(
   const relevant = filterPlan(proposal.answer);
   const proposed = given.noPlan ? null : withSpaceWarnings(node, storage, relevant);
   const unused = await unusedIn(context, expected);
-  const preview = { ...editSummary(compared), ...notes, unused, pushed: images, plan: proposed };
+  const preview = {
+    ...editSummary(node, compared),
+    ...notes,
+    unused,
+    pushed: images,
+    plan: proposed,
+  };
   const survival = await survivalNotes(context, proposal, given.source, relevant.warnings);
   const answer = { ...preview, dryRun: given.dryRun, ...report, ...survival };
   if (given.dryRun) return answer;
@@ -329,14 +335,19 @@ async function unusedIn(
 
 /** Describes the edit that applying the file would make. */
 function editSummary(
+  node: NodeApi,
   compared: ReturnType<typeof compare>,
 ): Pick<ApplyAnswer, 'hash' | 'changed' | 'madeRole' | 'pruned' | 'changes' | 'more' | 'foreign'> {
   const { result, role } = compared;
+  const deleted = namesOf(result.summary, 'delete');
+  const forks = (forkHooks()?.list(node) ?? []).filter(({ project }) =>
+    deleted.includes(`storage ${project}`),
+  );
   return {
     hash: null,
     changed: result.edit.puts.length,
     ...(role && { madeRole: { name: role.name, hosts: role.hosts.map(({ name }) => name) } }),
-    pruned: namesOf(result.summary, 'delete'),
+    pruned: [...deleted, ...forks.map(({ name }) => `fork ${name}`)],
     ...changesOf(result.summary),
     foreign: foreignFields(result.summary),
   };

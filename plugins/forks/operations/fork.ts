@@ -25,6 +25,7 @@ import { forkRows } from '../rows.ts';
 import { settingPut } from '../schema.ts';
 import { liveForks, verificationName, verificationOf, verificationRow } from '../service.ts';
 import { assertLevel, failWith, hostsOfRole, hostsWithData, launch } from './launch.ts';
+import { isoTime } from '../../../daemon/base/format-time.ts';
 
 type Given = ParamsOf<(typeof commands)['project fork']>;
 
@@ -190,12 +191,23 @@ async function verify(
     timeoutMs,
   });
   for (const note of answer.notes) context.progress(warningMark + note);
-  await untilKnown(context, () => verificationOf(node, storage)?.atMs !== before);
-  if (answer.error === undefined && answer.fork !== null) return verificationRow(node, storage);
-  failWith(
-    context,
-    answer,
-    `${project} does not start on ${answer.fork?.data ?? 'its backup'}: ${answer.error ?? 'it has no service that a fork can run'}`,
-    `inspect it with \`trellis project fork ${project} --backup ${from} --no-wait\``,
-  );
+  if (from === 'latest')
+    await untilKnown(context, () => verificationOf(node, storage)?.atMs !== before);
+  const { fork: row, error } = answer;
+  if (row === null)
+    failWith(
+      context,
+      answer,
+      `the backup of ${project} cannot be verified: ${error ?? 'it has no service that a fork can run'}`,
+      `see \`trellis backup ls ${project}\`, or make one with \`trellis backup run ${project}\``,
+    );
+  if (error !== undefined)
+    failWith(
+      context,
+      answer,
+      `${project} does not start on ${row.data}: ${error}`,
+      `inspect it with \`trellis project fork ${project} --backup ${from} --no-wait\``,
+    );
+  const verifiedAt = isoTime(context.clock.wallMs());
+  return { ...verificationRow(node, storage), verifiedAt, backup: row.backup, error: null };
 }

@@ -91,7 +91,7 @@ async function untilSettled(
       throw new Error(broken.message);
     if (nowMs >= untilMs && pending.length > 0)
       return pending.map((one) => timedOut(one, timeoutMs));
-    const text = `waiting for ${pending.map(({ service }) => service).join(', ')}`;
+    const text = `waiting for the fork's ${pending.map(({ service }) => service).join(', ')}`;
     if (pending.length > 0 && text !== shown) progress((shown = text));
     await timers.sleep(pollMs, signal);
   }

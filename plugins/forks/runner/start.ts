@@ -109,7 +109,8 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
           watchMs: isTrial ? watchMsDefault : 1_000,
         });
     isKept ||= !isTrial && outcome.error === undefined;
-    return { fork: forkRow(node, forks.report(fork), host), ...outcome, notes };
+    const services = wanted.map(({ service }) => copyName(fresh, service));
+    return { fork: { ...forkRow(node, forks.report(fork), host), services }, ...outcome, notes };
   } catch (error) {
     request.signal.throwIfAborted();
     if (error instanceof Obstacle)

@@ -21,7 +21,8 @@ export async function verifyBackup(
     return { fork: null, error: reasonOf(error), output: [], notes: [] };
   });
   const { fork, obstacle, output } = answer;
-  if (obstacle !== undefined && !isLastHost) return answer;
+  // A result for an older backup must not clear or raise the alert about the latest one.
+  if (request.backup !== 'latest' || (obstacle !== undefined && !isLastHost)) return answer;
   const cause =
     answer.error ?? obstacle ?? (fork === null ? 'it has no service that a fork can run' : null);
   const last = cause !== null && output.length > 0 ? ` (${output.slice(-3).join(' / ')})` : '';
