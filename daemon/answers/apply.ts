@@ -154,6 +154,8 @@ export interface ImagesFound {
     readonly at: 'host' | 'cluster' | 'registry';
     /** The version that the cluster stores. Omitted if it is unknown. */
     readonly stored?: { readonly imageId: string; readonly createdMs: number };
+    /** The VOLUME paths of an image on this host. Only other hosts are told. */
+    readonly volumes?: readonly string[];
   }[];
 }
 

@@ -104,12 +104,17 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
   },
   'image/find': {
     // An image's ID is enough to run it.
-    filter: ({ scope }, answer) => ({
-      ...answer,
-      found: answer.found.map((one) =>
-        scope.ownsImage(one.image) ? one : { image: one.image, at: one.at },
-      ),
-    }),
+    filter: ({ scope, node }, answer) => {
+      const used = [...node.envView().services.values()]
+        .filter(({ source }) => scope.projects.includes(source))
+        .map(({ image, imageVersion = image }) => imageVersion);
+      const found = answer.found.map((one) => {
+        const { image, at, volumes } = one;
+        if (scope.ownsImage(image)) return one;
+        return { image, at, ...(volumes && used.includes(image) && { volumes }) };
+      });
+      return { ...answer, found };
+    },
   },
   'image/ls': { filter: ({ scope }, all) => all.filter((one) => scope.ownsImage(one.reference)) },
   'image/push': { check: (limits, { image }) => limits.image(image), plans: true },

@@ -124,7 +124,7 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
     secret.record(line, input, result.code === 0 && wasAlone && isAlone());
     secret.mayBeLost ||= mayHaveActed && /^(leave|host remove) .*--force\b/.test(line);
   }
-  recordSetting(run, line, result.code === 0 && wasAlone && isAlone());
+  if (host.env === 'prod') recordSetting(run, line, result.code === 0 && wasAlone && isAlone());
   const removed = state.host(removedBy(line));
   if (result.code === 0 && removed?.isMember === true)
     Object.assign(removed, { isMember: false, isRemoved: true });

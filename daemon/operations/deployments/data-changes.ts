@@ -21,7 +21,7 @@ import { withFiles } from '../data/inspect-path.ts';
 import { newestReport, reportsOn } from '../../health/state/replicas.ts';
 import type { UnusedFiles } from '../../answers/apply.ts';
 import { runOn } from '../find-host.ts';
-import { declaredVolumes } from '../images/image-config.ts';
+import { declaredVolumes, volumesOnHosts } from '../images/image-config.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import type { DataSize } from '../../answers/deployment.ts';
@@ -116,8 +116,9 @@ async function sidesOf(
   for (const name of [...names, ...added]) {
     const [old, next] = [before.services.get(name), after.services.get(name)];
     const isSameImage = imageOf(before, old) === imageOf(after, next);
-    const from = old && (await declaredVolumes(context, before, old));
-    // A host that has the old image will need the new one too.
+    let from = old && (await declaredVolumes(context, before, old));
+    if (old && next && !isSameImage) from ??= await volumesOnHosts(context, old);
+    // The new image is pulled only if the old one has a volume that could move.
     const mayPull = from !== undefined && from.length > 0;
     const to = isSameImage ? from : next && (await declaredVolumes(context, after, next, mayPull));
     // If an image cannot be read, assume that it has not changed, and that it declares every mounted path.

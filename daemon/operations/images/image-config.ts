@@ -18,8 +18,11 @@ import { nodeOf, type OperationContext } from '../operation.ts';
 import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { hasImagePorts, type Claimant } from '../../../crdt/addresses/host-claims.ts';
 import { settingPut } from '../edit-document.ts';
-import type { EnvView } from '../../../crdt/model.ts';
+import { isOnline, type EnvView } from '../../../crdt/model.ts';
 import { envDoc } from '../../node-api.ts';
+import { instancesOf } from '../../health/state/host-rows.ts';
+import { runOn } from '../find-host.ts';
+import { callOf } from '../../commands/call.ts';
 
 /** The hash of an image that has not been pushed yet. */
 const notKnown = '0'.repeat(64);
@@ -149,6 +152,26 @@ export async function declaredVolumes(
     return (await context.runtime?.imageHints(imageVersion, pull))?.volumes ?? null;
   });
   return found.get(image);
+}
+
+/** Returns the VOLUME paths of a service's image from a host that has an instance of it, or undefined if none answers. */
+export async function volumesOnHosts(
+  context: OperationContext,
+  { name, image, imageVersion = image }: Pick<Service, 'name' | 'image' | 'imageVersion'>,
+): Promise<readonly string[] | undefined> {
+  const node = nodeOf(context);
+  const hosts = node
+    .hosts()
+    .filter((host) => isOnline(host) && host.id !== node.self.host)
+    .filter((host) => instancesOf(node, host).instances.some(({ service }) => service === name));
+  for (const host of hosts) {
+    const found = await readEach(context, [image], 'image.volumes-unknown', async () => {
+      const answer = await runOn(context, host, callOf('image/find', { images: [imageVersion] }));
+      return answer.found[0]?.volumes ?? null;
+    });
+    if (found.has(image)) return found.get(image);
+  }
+  return undefined;
 }
 
 function parseConfig(bytes: Buffer): {

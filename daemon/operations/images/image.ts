@@ -91,7 +91,11 @@ async function findImages(
   };
   const lookUp = async (image: string): Promise<ImagesFound['found']> => {
     const at = await placeOf(image);
-    return at === null ? [] : [{ image, at, ...(await storedVersion(context, held.get(image))) }];
+    if (at === null) return [];
+    const isAsked = at === 'host' && context.caller.via === 'peer';
+    const hints = isAsked ? await runtime?.imageHints(image) : null;
+    const stored = await storedVersion(context, held.get(image));
+    return [{ image, at, ...stored, ...(hints && { volumes: hints.volumes }) }];
   };
   const found = await Promise.all(given.images.map(lookUp));
   return {
