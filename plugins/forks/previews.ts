@@ -106,7 +106,7 @@ export class PreviewPoller {
   }
 
   async #poll(git: GitProject, settings: Previews, turn: Turn, signal: AbortSignal): Promise<void> {
-    const [{ project, source }, { context }] = [git, this.#forks];
+    const { project, source } = git;
     const heads = await (await this.#remoteOf(git, source.branch, signal)).heads();
     const matching = [...heads.keys()].filter(
       (branch) =>
@@ -118,27 +118,8 @@ export class PreviewPoller {
       name: `${project}-${subdomain}`,
       commit: heads.get(branch)!,
     }));
-    const running = (): readonly HostedFork[] =>
-      liveForks(this.#node).filter((one) => one.project === project && one.purpose === 'preview');
-    const { client } = await automationLogin(
-      context,
-      previewOperator(this.#node.env, project, settings.withData),
-    );
-    for (const fork of running()) {
-      const isLatest = running().findLast(({ name }) => name === fork.name)?.id === fork.id;
-      const isWanted = wanted.some(
-        ({ name, branch }) => name === fork.name && branch === fork.branch,
-      );
-      const hasOldSettings =
-        fork.allowsOutgoing !== settings.allowsOutgoing ||
-        fork.isPublic !== (settings.isPublic || !settings.withData);
-      if (isLatest && isWanted && !hasOldSettings) continue;
-      await client.call('project/remove-fork', { id: fork.id, on: fork.host.id }, { signal });
-      await context.timers.poll(
-        { everyMs: 100, timeoutMs: 5_000, signal },
-        () => !running().some(({ id }) => id === fork.id),
-      );
-    }
+    const running = (): readonly HostedFork[] => this.#running(project);
+    await this.#removeUnwanted(project, settings, wanted, signal);
     for (const name of turn.attempts.keys())
       if (!wanted.some((one) => one.name === name)) turn.attempts.delete(name);
     for (const one of wanted.slice(0, 50)) {
@@ -176,6 +157,41 @@ export class PreviewPoller {
           `the preview of branch ${one.branch} failed: ${error}`,
         );
       this.#report();
+    }
+  }
+
+  #running(project: string): readonly HostedFork[] {
+    return liveForks(this.#node).filter(
+      (one) => one.project === project && one.purpose === 'preview',
+    );
+  }
+
+  async #removeUnwanted(
+    project: string,
+    settings: Previews,
+    wanted: readonly { readonly name: string; readonly branch: string }[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { context } = this.#forks;
+    const running = (): readonly HostedFork[] => this.#running(project);
+    const { client } = await automationLogin(
+      context,
+      previewOperator(this.#node.env, project, settings.withData),
+    );
+    for (const fork of running()) {
+      const isLatest = running().findLast(({ name }) => name === fork.name)?.id === fork.id;
+      const isWanted = wanted.some(
+        ({ name, branch }) => name === fork.name && branch === fork.branch,
+      );
+      const hasOldSettings =
+        fork.allowsOutgoing !== settings.allowsOutgoing ||
+        fork.isPublic !== (settings.isPublic || !settings.withData);
+      if (isLatest && isWanted && !hasOldSettings) continue;
+      await client.call('project/remove-fork', { id: fork.id, on: fork.host.id }, { signal });
+      await context.timers.poll(
+        { everyMs: 100, timeoutMs: 5_000, signal },
+        () => !running().some(({ id }) => id === fork.id),
+      );
     }
   }
 

@@ -113,13 +113,7 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
     return { fork: { ...forkRow(node, forks.report(fork), host), services }, ...outcome, notes };
   } catch (error) {
     request.signal.throwIfAborted();
-    if (error instanceof Obstacle)
-      return { fork: null, obstacle: error.message, output: [], notes };
-    if (isCode(error, 'ENOSPC', 'EDQUOT'))
-      return { fork: null, obstacle: 'its disk is full', output: [], notes };
-    if (fork?.ended.signal.aborted)
-      return { fork: null, obstacle: reasonOf(fork.ended.signal.reason), output: [], notes };
-    throw error;
+    return { fork: null, obstacle: obstacleIn(error, fork), output: [], notes };
   } finally {
     // A removal that fails is tried again in the background.
     if (fork !== undefined && !isKept)
@@ -127,6 +121,14 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
         .remove(fork, 'it has ended')
         .catch((error: unknown) => request.progress(reasonOf(error)));
   }
+}
+
+/** Rethrows an error that another host would have too. */
+function obstacleIn(error: unknown, fork: Fork | undefined): string {
+  if (error instanceof Obstacle) return error.message;
+  if (isCode(error, 'ENOSPC', 'EDQUOT')) return 'its disk is full';
+  if (fork?.ended.signal.aborted) return reasonOf(fork.ended.signal.reason);
+  throw error;
 }
 
 async function preview(
