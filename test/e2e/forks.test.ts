@@ -44,10 +44,11 @@ const guide = readBlocks('try-on-a-copy').flatMap(({ text }) => text.split('\n')
 const guideLine = (part: string) => guide.find((line) => line.includes(part))!;
 const follow = (line: string) => host(0).mustExec(`cd /root; ${line}`, { timeoutMs: 300_000 });
 
+/** The standbys may first have gigabytes to receive. */
 const untilProtected = (index: number) =>
   eventually(
     async () => (await cluster.trellis(index, ['status'])).stdout.includes('1 protected'),
-    wait,
+    { ...wait, withinMs: 360_000 },
   );
 
 const production = () => host(0).mustExec('trellis exec shop-web -- cat /version /files/format');

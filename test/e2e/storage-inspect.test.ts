@@ -181,8 +181,12 @@ it('the web UI verifies replicas and downloads a quarantined file', async () => 
   onTestFinished(() => browser.close());
   const { page } = await openPage(browser);
   const click = (name: string) => page.getByRole('button', { name, exact: true }).click();
-  await page.goto((await cluster.json<{ url: string }>(1, ['ui'])).url);
-  await page.getByRole('navigation').first().waitFor();
+  const logIn = async (): Promise<boolean> => {
+    await page.goto((await cluster.json<{ url: string }>(1, ['ui'])).url);
+    await page.getByRole('navigation').first().waitFor({ timeout: 5_000 });
+    return true;
+  };
+  await eventually(logIn, { withinMs: 30_000 });
   await page.goto(`https://${host(1).ip}:8443/ui/storage`);
   await click('Verify…');
   await click('Verify');
