@@ -139,6 +139,11 @@ async function follow(run: Run, host: HostState, finding: Finding): Promise<bool
         `\`${first}\` started ${name} without ${missing.join()}, which a running host has`,
       );
     }
+    // A `down` from the other side of a partition may have arrived since the advice was given.
+    if (run.state.takenDown.has(name)) {
+      const projects = await run.operator.query<{ name: string }[]>(host.name, 'project ls');
+      if (projects?.every((one) => one.name !== name) === true) continue;
+    }
     const next = (await outagesOn(run, host)).find((one) =>
       clientsDownIn(run, one).includes(client),
     );

@@ -39,6 +39,8 @@ export class State {
   readonly settings = new Map<string, string | null>();
   /** The projects that an automatic deployment or rollback may restart at any time. */
   readonly autoUpdated = new Set<string>();
+  /** Projects that a `down` has named, whether or not it has reached every host. */
+  readonly takenDown = new Set<string>();
   isWriting = true;
   writeEveryMs = 2_000;
 
