@@ -153,8 +153,8 @@ it('writes that a failover lost can be listed, read and served by a scratch proj
     await host(2).mustExec(`sha256sum <${path}/volumes/data/table`),
   );
 
-  const [, aside, , holder] = which.split(' ');
-  await output(0, `project fork shop --quarantined ${aside} --on ${holder}`);
+  const [, quarantined, , holder] = which.split(' ');
+  await output(0, `project fork shop --quarantined ${quarantined} --on ${holder}`);
   expect(await output(0, 'exec shop-fork-app -- wget -qO- http://db/order')).toBe('lost\n');
   await output(0, 'project fork shop --rm shop-fork');
 

@@ -102,12 +102,6 @@ function requestOf(context: OperationContext, given: Given): StartRequest {
   const lifeMs = purpose === 'manual' ? (given.expiresMs ?? expiresMsDefault) : null;
   const trialMs = purpose === 'rehearsal' ? 2 * (timeoutMs ?? timeoutMsDefault) : null;
   const forMs = lifeMs ?? trialMs;
-  const aside = given.quarantined && {
-    name: project,
-    aside: given.quarantined,
-    host: selfHost(node).id,
-    here: true,
-  };
   return {
     info: {
       name,
@@ -131,8 +125,22 @@ function requestOf(context: OperationContext, given: Given): StartRequest {
     only: given.services,
     noWait: given.noWait,
     dryRun: given.dryRun,
-    quarantined: aside ? forkDirectories.findQuarantined(context, aside).directory : undefined,
+    quarantined: quarantinedDirectory(context, given),
     signal: context.signal,
     progress: (text) => context.progress(text),
   };
+}
+
+function quarantinedDirectory(
+  context: OperationContext,
+  { project, quarantined }: Given,
+): string | undefined {
+  if (!quarantined) return undefined;
+  const host = selfHost(nodeOf(context)).id;
+  return forkDirectories.findQuarantined(context, {
+    name: project,
+    aside: quarantined,
+    host,
+    here: true,
+  }).directory;
 }
