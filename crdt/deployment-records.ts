@@ -6,7 +6,15 @@ import { z } from 'zod';
 import { pointerOf, type LeafPut, type LeafReader } from './document/leaves.ts';
 import type { HostId } from './ids.ts';
 import { jsonOrNull } from './json.ts';
-import { flagOrFalse, listOf, parseAs, textAs, textOrEmpty, textOrNull } from './shapes.ts';
+import {
+  flagOrFalse,
+  listOf,
+  numberOrZero,
+  parseAs,
+  textAs,
+  textOrEmpty,
+  textOrNull,
+} from './shapes.ts';
 import type { Parsed } from './shapes.ts';
 
 /** A new record replaces the oldest one, so that the configuration does not grow. */
@@ -19,6 +27,8 @@ const recordShape = z.object({
   id: z.string().regex(/^[0-9a-f]{16}$/),
   number: z.int().min(1),
   atMs: z.int().min(0).max(8e15),
+  /** How long before `atMs` its build or rehearsal began. */
+  preparedMs: numberOrZero,
   host: textAs<HostId>(),
   operator: textOrEmpty,
   trigger: z.enum(triggers).catch('edit'),
@@ -37,6 +47,14 @@ const recordShape = z.object({
   plan: listOf(z.string()),
   warnings: listOf(z.string()),
   dataChanges: listOf(z.string()),
+  /** For a held deployment, what it would change, without the values that viewers may not read. */
+  diff: listOf(
+    z.object({
+      object: z.string(),
+      action: z.enum(['added', 'changed', 'removed']),
+      lines: listOf(z.string()),
+    }),
+  ),
   /** Identifies those data changes, so that a confirmation covers no others. */
   ticket: textOrEmpty,
   /** A snapshot that the command has taken itself. */
@@ -54,6 +72,10 @@ const resultShape = z.object({
   /** The host that has the end of the log. */
   host: textAs<HostId>(),
   snapshot: textOrNull,
+  /** Zero if the outcome was noticed only later. */
+  atMs: numberOrZero,
+  /** Set if a confirmation asks for a rehearsal. */
+  rehearses: z.literal(true).optional().catch(undefined),
 });
 
 export type DeploymentRecord = Parsed<typeof recordShape>;

@@ -9,6 +9,7 @@ import { build, type Metafile, type OutputFile, type Plugin } from 'esbuild';
 const root = path.resolve(import.meta.dirname, '../..');
 const source = path.join(root, 'daemon/ui');
 const entry = 'daemon/ui/main.tsx';
+const app = 'daemon/ui/app.tsx';
 
 export interface BuiltPage {
   /**
@@ -37,7 +38,7 @@ export async function buildPage(): Promise<BuiltPage> {
     jsx: 'automatic',
     jsxImportSource: 'preact',
     legalComments: 'none',
-    plugins: [icons, plainFiles],
+    plugins: [icons, plainFiles, oneFirstChunk],
     metafile: true,
     write: false,
     logLevel: 'warning',
@@ -103,5 +104,29 @@ const plainFiles: Plugin = {
       contents: await readFile(path.join(root, name)),
       loader: 'file',
     }));
+  },
+};
+
+/**
+ * esbuild makes a chunk for each set of lazy modules that share code, which would split the first load into dozens of
+ * requests. If every lazy module imports the app, all of the first load is in the same set.
+ */
+const oneFirstChunk: Plugin = {
+  name: 'one-first-chunk',
+  setup(setup) {
+    setup.onResolve({ filter: /^\..*\.tsx?$/ }, ({ path: name, kind, resolveDir }) =>
+      kind === 'dynamic-import'
+        ? { path: path.relative(root, path.join(resolveDir, name)), namespace: 'lazy' }
+        : undefined,
+    );
+    setup.onLoad({ filter: /.*/, namespace: 'lazy' }, async ({ path: name }) => {
+      const hasDefault = /^export default /m.test(await readFile(path.join(root, name), 'utf8'));
+      const lines = [
+        `import './${app}';`,
+        `export * from './${name}';`,
+        hasDefault ? `export { default } from './${name}';` : '',
+      ];
+      return { contents: lines.join('\n'), resolveDir: root };
+    });
   },
 };

@@ -35,7 +35,7 @@ export class PageSource {
 
   /** Returns a file of the web UI, or null if there is none. `name` must be a base name without a path. */
   async file(name: string): Promise<Uint8Array | null> {
-    if (!existsSync(this.#bundled)) return (await this.#build()).get(name) ?? null;
+    if (!existsSync(this.#bundled)) return (await this.#build(name)).get(name) ?? null;
     this.#previous ??= this.#keep();
     const own = path.join(this.#bundled, name);
     if (existsSync(own)) return readFile(own);
@@ -72,9 +72,10 @@ export class PageSource {
 
   /**
    * Builds the web UI, and rebuilds it whenever its sources have changed, so that developers only need to reload the
-   * page.
+   * page. Only a request for the page itself checks the sources.
    */
-  async #build(): Promise<ReadonlyMap<string, Uint8Array>> {
+  async #build(name: string): Promise<ReadonlyMap<string, Uint8Array>> {
+    if (this.#built !== null && name !== 'index.html') return this.#built.files;
     const dirs = ['../../daemon/ui', '../../plugins'].map((dir) =>
       path.join(import.meta.dirname, dir),
     );

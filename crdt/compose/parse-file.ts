@@ -36,6 +36,8 @@ export interface Loading {
   readonly owners: Map<string, Variables>;
   /** Replaces the secret variables of an included project or `env_file` with markers; see `secrets/markers.ts`. */
   readonly mark?: (variables: Variables) => Variables;
+  /** Called for each text before it is interpolated, with the name of its entry. */
+  readonly onText?: (text: string, entry: string, variables: Variables) => void;
 }
 
 /** Returns the variables that apply at a path such as 'services.db', including those of an included project. */
@@ -80,6 +82,7 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
     const written = node.value;
     // An entry of a list has the form NAME=value.
     const entry = key || (/^[\w.-]+(?==)/.exec(written)?.[0] ?? '');
+    loading.onText?.(written, entry, variables);
     const text = replaceVariables(written, variables, {
       entry,
       unset: (name, shown) => {

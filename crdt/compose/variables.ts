@@ -42,6 +42,7 @@ export interface StoredVariables {
 }
 
 const name = /^[A-Za-z_][A-Za-z0-9_]*/;
+const afterName = /^(:?[-?+]|$)([\s\S]*)$/;
 const depthMax = 16;
 /** Limits how much interpolation can grow a string. Variables that refer to each other can double a value on every line. */
 const growthMax = 1 << 20;
@@ -98,7 +99,7 @@ function expand(text: string, scope: Scope, depth: number): string {
 /** Expands the text between `${` and `}`. */
 function expandBraced(inner: string, scope: Scope, depth: number): string {
   const key = name.exec(inner)?.[0] ?? '';
-  const [, operator, other = ''] = /^(:?[-?+]|$)([\s\S]*)$/.exec(inner.slice(key.length)) ?? [];
+  const [, operator, other = ''] = afterName.exec(inner.slice(key.length)) ?? [];
   if (key === '' || operator === undefined) {
     scope.report.error('the text in ${…} is not a valid variable; write $$ for a literal $');
     return '';
@@ -116,6 +117,45 @@ function expandBraced(inner: string, scope: Scope, depth: number): string {
       : `${key}: ${other === '' ? 'this variable must be set' : other}`,
   );
   return '';
+}
+
+export interface VariableUse {
+  readonly name: string;
+  /** Such as ':-', or '' for `$NAME` and `${NAME}`. */
+  readonly operator: string;
+  /** The text after the operator, which can use further variables. */
+  readonly other: string;
+}
+
+/** Replaces each use of a variable that is not nested in another, and keeps all other text as it is written. */
+export function rewriteVariables(text: string, rewrite: (use: VariableUse) => string): string {
+  let out = '';
+  let at = 0;
+  for (let dollar = text.indexOf('$'); dollar >= 0; dollar = text.indexOf('$', at)) {
+    const isBraced = text[dollar + 1] === '{';
+    const end = isBraced ? endOf(text, dollar + 2) : text.length;
+    if (end < 0) break;
+    const inner = text.slice(dollar + (isBraced ? 2 : 1), end);
+    const key = name.exec(inner)?.[0] ?? '';
+    const [, operator, other = ''] = afterName.exec(isBraced ? inner.slice(key.length) : '') ?? [];
+    const isUse = key !== '' && operator !== undefined;
+    const next = isBraced ? end + 1 : dollar + 1 + (inner.startsWith('$') ? 1 : key.length);
+    out += isUse
+      ? text.slice(at, dollar) + rewrite({ name: key, operator, other })
+      : text.slice(at, next);
+    at = next;
+  }
+  return out + text.slice(at);
+}
+
+/** Lists the uses of variables in a text. `isNested` is set for those in the default of another. */
+export function variablesIn(text: string, depth = 0): (VariableUse & { isNested: boolean })[] {
+  const uses: VariableUse[] = [];
+  if (depth <= depthMax) rewriteVariables(text, (use) => String(uses.push(use)));
+  return uses.flatMap((use) => [
+    { ...use, isNested: depth > 0 },
+    ...variablesIn(use.other, depth + 1),
+  ]);
 }
 
 function valueOf(key: string, { values, report, hidden }: Scope): string {

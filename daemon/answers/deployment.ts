@@ -1,4 +1,5 @@
 /** Response types for deployments. These are a stable API: add fields, but never change or remove one. */
+import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
 
 export interface DeploymentRow {
   readonly project: string;
@@ -28,6 +29,23 @@ export interface DeploymentRow {
   readonly snapshot: string | null;
   readonly error: string | null;
   readonly todo: string | null;
+  /** The time from the start of its build until its outcome. Omitted while that is unknown. */
+  readonly durationMs?: number;
+  /** Set if it has changed the project, and had an earlier version to replace. `project rollback --before` accepts it. */
+  readonly isReversible?: true;
+  /** Set for the deployment whose version the project has now. */
+  readonly isCurrent?: true;
+  /** What it changes. Set only if a single deployment was requested. */
+  readonly diff?: readonly ObjectDiff[];
+}
+
+export type DeploymentSummary = Pick<
+  DeploymentRow,
+  'number' | 'state' | 'trigger' | 'at' | 'operator' | 'commit' | 'author' | 'message'
+>;
+
+export function isInProgress({ state }: Pick<DeploymentRow, 'state'>): boolean {
+  return state === 'queued' || state === 'building' || state === 'rolling-out';
 }
 
 /** A piece of a deployment's log. It ends with a line break. */

@@ -5,6 +5,7 @@
 import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 import type { EditAnswer, PlanAnswer } from './edit.ts';
+import { type DeploymentSummary } from './deployment.ts';
 
 export interface ChangeRow {
   /** The object's name followed by the field's path. */
@@ -60,6 +61,8 @@ export interface HistoryRow {
    * Present only if `values` was requested.
    */
   readonly isUndoable?: boolean;
+  /** The deployment that the edit began, while its record is kept. */
+  readonly deployment?: DeploymentSummary & { readonly project: string };
 }
 
 export interface ValueChange {

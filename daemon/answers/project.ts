@@ -5,6 +5,7 @@ import type { Obstacle, Protection } from './protection.ts';
 import type { FormerProject } from './apply.ts';
 import type { ServiceState, WorkState } from './service.ts';
 import type { FilePermissions } from '../../crdt/compose/project-files.ts';
+import { type DeploymentSummary } from './deployment.ts';
 
 /** The cluster details that a client needs to turn a Compose project of a given name into desired state. */
 export interface ProjectGround {
@@ -124,6 +125,8 @@ export interface ProjectRow {
   readonly services: readonly { readonly name: string; readonly condition: WorkState }[];
   /** Omitted until the project has been planned, and by older releases. */
   readonly protection?: Protection;
+  /** The latest deployment. Omitted if none is recorded. */
+  readonly deployment?: DeploymentSummary;
 }
 
 export interface ProjectDetails extends ProjectRow {

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { decodeFile } from '../../crdt/file/file-text.ts';
-import { isComposeText } from '../compose/compose-text.ts';
+import { isComposeText, composeNames } from '../compose/compose-text.ts';
 import type { DesiredInput } from '../compose/file-input.ts';
 import { ClusterError } from '../base/errors.ts';
 import type { Run } from '../commands/spec.ts';
@@ -18,7 +18,6 @@ import type { Params } from '../commands/client.ts';
 /** Maximum input file size. It allows for 8 MB of text even in UTF-16, which takes twice as much space. */
 const fileBytesMax = 17 << 20;
 /** Compose file names, in the order in which Docker Compose searches for them. */
-const composeNames = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml'];
 /** The daemon's length limit for a source name, which records the file or project that an object was applied from. */
 const sourceCharsMax = 200;
 const filesMax = 100;

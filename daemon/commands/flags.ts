@@ -219,3 +219,12 @@ export const projectsFlag = stringsFlag(
     countMax: 32,
   },
 );
+
+export const tlsFlag = stringFlag(
+  'tls',
+  'acme|off',
+  'With --domain, get a certificate (default) or serve plain HTTP',
+  {
+    choices: ['acme', 'off'],
+  },
+);

@@ -6,3 +6,11 @@ export function isComposeText(text: string): boolean {
     new RegExp(String.raw`${start}\s*["']?(${key})["']?\s*:`, flags).test(text);
   return hasKey('services|include', 'm') && !hasKey('apiVersion', 'im');
 }
+
+/** The names under which a directory's Compose file is found, in order of precedence. */
+export const composeNames = [
+  'compose.yaml',
+  'compose.yml',
+  'docker-compose.yml',
+  'docker-compose.yaml',
+];

@@ -14,6 +14,7 @@ export interface ExtraFile {
   /** The path relative to the Compose file, such as 'conf/app.ini'. */
   readonly path: string;
   readonly bytes: Uint8Array;
+  readonly mode?: number;
 }
 
 /** The limit on the total size of all uploaded files. The CLI has the same limit. */
@@ -24,12 +25,12 @@ export class ExtraFiles implements ProjectFiles {
   readonly packed = new Map<string, Uint8Array>();
   /** Directories, such as './data', that the Compose file mounts but the user has not uploaded. */
   readonly missing = new Set<string>();
-  readonly #files: ReadonlyMap<string, Uint8Array>;
+  readonly #files: ReadonlyMap<string, ExtraFile>;
   readonly #known = new Map<string, Packed>();
   readonly #salting = new Salting();
 
   constructor(files: readonly ExtraFile[]) {
-    this.#files = new Map(files.map(({ path, bytes }) => [plain(path), bytes]));
+    this.#files = new Map(files.map((file) => [plain(file.path), file]));
   }
 
   /**
@@ -43,12 +44,12 @@ export class ExtraFiles implements ProjectFiles {
   }
 
   text(path: string): string | null {
-    const bytes = this.#files.get(plain(path));
-    return bytes === undefined ? null : decodeLeniently(bytes);
+    const bytes = this.bytes(path);
+    return bytes === null ? null : decodeLeniently(bytes);
   }
 
   bytes(path: string): Uint8Array | null {
-    return this.#files.get(plain(path)) ?? null;
+    return this.#files.get(plain(path))?.bytes ?? null;
   }
 
   /** Always returns null, because the browser does not know the Compose file's location on a host. */
@@ -76,8 +77,8 @@ export class ExtraFiles implements ProjectFiles {
   }
 
   #entries(path: string, rights: FilePermissions = {}): readonly TarEntry[] {
-    const bytes = this.bytes(path);
-    return bytes === null ? withDirectories(this.#below(path)) : [{ path: '', bytes, rights }];
+    const file = this.#files.get(plain(path));
+    return file === undefined ? withDirectories(this.#below(path)) : [entryOf(file, '', rights)];
   }
 
   #keep(plain: Uint8Array): Packed {
@@ -95,10 +96,14 @@ export class ExtraFiles implements ProjectFiles {
 
   #below(path: string): readonly TarEntry[] {
     const head = plain(path) === '' ? '' : `${plain(path)}/`;
-    return [...this.#files].flatMap(([name, bytes]) =>
-      name.startsWith(head) ? [{ path: name.slice(head.length), bytes }] : [],
+    return [...this.#files].flatMap(([name, file]) =>
+      name.startsWith(head) ? [entryOf(file, name.slice(head.length))] : [],
     );
   }
+}
+
+function entryOf({ bytes, mode }: ExtraFile, path: string, rights?: FilePermissions): TarEntry {
+  return { path, bytes, rights: { ...(mode !== undefined && { mode }), ...rights } };
 }
 
 /** Normalizes a relative path. For example, './conf/' becomes 'conf'. */

@@ -111,9 +111,11 @@ export interface ForkHooks {
    */
   rehearse(
     context: OperationContext,
-    deployment: { readonly project: string; readonly edit: Edit },
+    deployment: { readonly project: string; readonly edit: Edit; readonly isAsked?: boolean },
     log: (lines: readonly string[]) => Promise<void>,
   ): Promise<{ readonly hasPassed: boolean; readonly text: string } | null>;
+  /** Throws if the feature level is too low for forks. */
+  requireLevel(node: NodeApi): void;
   /** Removes from a file what a fork does not get, so that it conflicts with nothing in production. */
   forkable(file: DesiredFile): DesiredFile;
   /** Implements `apply --fork`. */

@@ -4,6 +4,7 @@ import type { Check } from '../../daemon/health/check.ts';
 import { forkable } from './forkable.ts';
 import { rehearse, start } from './operations/deployments.ts';
 import { instancesOfForks, liveForks, verificationOf } from './service.ts';
+import { assertLevel } from './operations/launch.ts';
 
 const unverified: Check['find'] = (node) =>
   [...node.envView().storage.values()].flatMap((storage) => {
@@ -23,11 +24,12 @@ export default defineHooks({
   forks: {
     list: liveForks,
     instances: instancesOfForks,
+    requireLevel: assertLevel,
     forkable,
     start,
     rehearse: async (context, deployment, log) => {
       const settings = context.node?.envView().forkSettings?.get(deployment.project);
-      if (!(context.editing?.rehearse ?? settings?.rehearse)) return null;
+      if (!(context.editing?.rehearse ?? (deployment.isAsked || settings?.rehearse))) return null;
       return await rehearse(context, deployment, log);
     },
   },

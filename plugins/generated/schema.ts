@@ -15,6 +15,7 @@ import notifications from '../notifications/schema.ts';
 import checks from '../checks/schema.ts';
 import capacity from '../capacity/schema.ts';
 import metal from '../metal/schema.ts';
+import packages from '../packages/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
 import permissions from '../permissions/schema.ts';
@@ -42,6 +43,7 @@ export const pluginSchemas = [
   checks,
   capacity,
   metal,
+  packages,
   clusterBackup,
   upgrade,
   permissions,

@@ -1,4 +1,6 @@
 /** Response types of `trellis git`. These are a stable API: add fields, but never change or remove one. */
+import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
+import type { GrantNeed, ProjectNeeds } from '../../daemon/answers/project-needs.ts';
 
 export interface GitRow {
   readonly project: string;
@@ -33,6 +35,26 @@ export interface GitRow {
 export interface GitAdded extends GitRow {
   /** Set if the deploy key is new, so that nothing can be deployed yet. */
   readonly needsKey: boolean;
+}
+
+export interface GitRequested extends GitRow {
+  /** With `--dry-run`, what the deployment would undo of the changes that were made outside Git. */
+  readonly diff?: readonly ObjectDiff[];
+}
+
+/** What a repository needs before its first deployment. All lists are empty while `deployKey` is set. */
+export interface GitInspection extends ProjectNeeds {
+  readonly project: string;
+  readonly branch: string;
+  /** The Compose files, or their directory. */
+  readonly paths: readonly string[];
+  readonly commit: string;
+  readonly message: string;
+  /** The public key to add to the repository before it can be read. */
+  readonly deployKey: string | null;
+  readonly grants: readonly GrantNeed[];
+  /** Why a deployment would fail although it has all variables and grants. */
+  readonly problems: readonly string[];
 }
 
 export const webhookAdvice =

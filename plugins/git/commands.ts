@@ -3,24 +3,26 @@ import {
   booleanFlag,
   editsConfiguration,
   durationFlag,
+  integerFlag,
   localFileFlag,
   projectArg,
   readOnlyAccess,
   stringFlag,
   stringsFlag,
+  tlsFlag,
 } from '../../daemon/commands/flags.ts';
-import { recordTable, when } from '../../daemon/commands/layout.ts';
+import { gitTable, inspectionText, requestText, stateLine } from './views.ts';
 import {
   errorCharsMax,
-  shortCommit,
   warningsMax,
   type GitAdded,
+  type GitInspection,
+  type GitRequested,
   type GitRow,
   type Webhook,
   webhookAdvice,
 } from './answers.ts';
 import { command, section, typed } from '../../daemon/commands/command.ts';
-import type { ViewContext } from '../../daemon/commands/terminal.ts';
 
 const ofProject = { ...editsConfiguration, positionals: [projectArg] } as const;
 /** These commands create and revoke a token, which is an operator of the cluster. */
@@ -32,36 +34,67 @@ const inRepository = {
   pattern: [/^(?!(.*\/)?\.\.(\/|$))[^\0\n]*$/, 'must be a path in the repository'],
 } as const;
 
+const urlArg = { name: 'URL', param: 'url', max: 500 } as const;
+const sourceFlags = [
+  stringFlag('branch', 'NAME', 'Branch to deploy (default: main)', {
+    max: 200,
+    pattern: [/^[^\s~^:?*[\\\0]+$/, 'must be the name of a branch'],
+  }),
+  stringsFlag(
+    'path',
+    'PATH',
+    'Compose file (repeatable) or its directory (default: the top directory)',
+    { param: 'paths', countMin: 1, ...inRepository },
+  ),
+  stringsFlag('env-path', 'PATH', 'File in the repository to read instead of .env (repeatable)', {
+    param: 'envFiles',
+    ...inRepository,
+  }),
+  stringsFlag('profile', 'NAME', 'Compose profile to enable (repeatable)', {
+    param: 'profiles',
+    countMax: 20,
+    max: 100,
+  }),
+  localFileFlag(
+    'credentials-file',
+    'FILE',
+    'File with a private SSH key or USER:TOKEN, or - for standard input',
+  ),
+  stringFlag('credentials', 'TEXT', 'A private SSH key or USER:TOKEN', {
+    only: 'api',
+    max: 20_000,
+  }),
+] as const;
+const requestFlags = [
+  booleanFlag('rehearse', "Try the commit on a copy of the project's data first"),
+  booleanFlag('dry-run', 'Show which changes outside Git would be replaced'),
+  noWaitFlag,
+] as const;
+
 export default section('desired state', {
+  'git inspect': command({
+    summary: 'List the variables and grants that a repository needs, without deploying it',
+    ...setsUp,
+    isMutation: false,
+    positionals: [{ name: 'PROJECT', param: 'project', isName: true, max: 40 }, urlArg],
+    flags: [
+      ...sourceFlags,
+      { name: 'set', kind: 'pairs', value: 'NAME=VALUE', summary: 'Assume a value for a variable' },
+    ],
+    examples: ['trellis git inspect shop https://example.com/team/shop.git'],
+    answer: typed<GitInspection>(),
+    view: inspectionText,
+    handler: () => import('../shared/credentials-cli.ts'),
+  }),
   'git add': command({
     summary: 'Deploy a Compose project from a Git repository, now and after every push',
     about:
       'For an SSH URL without --credentials-file, it generates a deploy key. Run the command again to change a setting; the others are kept. ' +
       'The repository can use only its own files, and what `trellis project grant` allows.',
     ...setsUp,
-    positionals: [projectArg, { name: 'URL', param: 'url', max: 500 }],
+    positionals: [projectArg, urlArg],
     flags: [
-      stringFlag('branch', 'NAME', 'Branch to deploy (default: main)', {
-        max: 200,
-        pattern: [/^[^\s~^:?*[\\\0]+$/, 'must be the name of a branch'],
-      }),
-      stringsFlag(
-        'path',
-        'PATH',
-        'Compose file (repeatable) or its directory (default: the top directory)',
-        { param: 'paths', countMin: 1, ...inRepository },
-      ),
-      stringsFlag(
-        'env-path',
-        'PATH',
-        'File in the repository to read instead of .env (repeatable)',
-        { param: 'envFiles', ...inRepository },
-      ),
-      stringsFlag('profile', 'NAME', 'Compose profile to enable (repeatable)', {
-        param: 'profiles',
-        countMax: 20,
-        max: 100,
-      }),
+      ...sourceFlags,
       stringFlag('role', 'ROLE', 'Role whose hosts run the project', {
         complete: 'role',
         isName: true,
@@ -71,15 +104,17 @@ export default section('desired state', {
         min: 10_000,
         max: 86_400_000,
       }),
-      localFileFlag(
-        'credentials-file',
-        'FILE',
-        'File with a private SSH key or USER:TOKEN, or - for standard input',
+      stringFlag(
+        'domain',
+        'DOMAIN',
+        'Domain to grant, and to add as a site once its service exists',
+        {
+          max: 253,
+        },
       ),
-      stringFlag('credentials', 'TEXT', 'A private SSH key or USER:TOKEN', {
-        only: 'api',
-        max: 20_000,
-      }),
+      stringFlag('service', 'NAME', 'With --domain, the service in the Compose file', { max: 100 }),
+      integerFlag('port', 'PORT', "With --domain, the service's port", { min: 1, max: 65_535 }),
+      tlsFlag,
       booleanFlag('new-host-key', "Accept the SSH server's current host key"),
       booleanFlag(
         'local-images',
@@ -97,7 +132,7 @@ export default section('desired state', {
       data.needsKey
         ? `Add this read-only deploy key to the repository, and then run \`trellis git sync ${data.project}\`:\n${data.deployKey}`
         : stateLine(data),
-    handler: () => import('./cli/add.ts'),
+    handler: () => import('../shared/credentials-cli.ts'),
   }),
   'git ls': command({
     summary: 'List the projects that are deployed from Git, with their commits and problems',
@@ -109,10 +144,13 @@ export default section('desired state', {
   'git sync': command({
     summary: "Deploy the branch's latest commit now, even if it has failed before",
     ...ofProject,
-    flags: [booleanFlag('overwrite', 'Replace the changes that were made outside Git'), noWaitFlag],
+    flags: [
+      booleanFlag('overwrite', 'Replace the changes that were made outside Git'),
+      ...requestFlags,
+    ],
     examples: ['trellis git sync shop'],
-    answer: typed<GitRow>(),
-    view: stateLine,
+    answer: typed<GitRequested>(),
+    view: requestText,
   }),
   'git pause': command({
     summary: 'Stop deploying new commits of a project until `trellis git resume`',
@@ -124,10 +162,10 @@ export default section('desired state', {
   'git resume': command({
     summary: "End a pause, and replace the running version with the branch's latest commit",
     ...ofProject,
-    flags: [noWaitFlag],
+    flags: requestFlags,
     examples: ['trellis git resume shop'],
-    answer: typed<GitRow>(),
-    view: stateLine,
+    answer: typed<GitRequested>(),
+    view: requestText,
   }),
   'git webhook': command({
     summary: 'Create the URL and secret of a webhook, so that a push is deployed at once',
@@ -166,38 +204,3 @@ export default section('desired state', {
     answer: typed<null>(),
   }),
 });
-
-function stateLine({ project, state, commit, branch, warnings }: GitRow): string {
-  const notes = warnings.map((text) => `warning: ${text}\n`).join('');
-  const version = `commit ${shortCommit(commit ?? '')} of branch ${branch}`;
-  if (state === 'deployed') return `${notes}${project} runs ${version}`;
-  if (state === 'stopped')
-    return `${notes}${version} is applied, but stopped services have not run it; start them with \`trellis project start ${project} --wait\``;
-  if (state === 'paused')
-    return `paused ${project}; continue with \`trellis git resume ${project}\``;
-  return `requested a deployment of ${project}; follow it with \`trellis git ls\``;
-}
-
-function stateOf({ state, isHeld, attemptedCommit = '' }: GitRow): string {
-  const word = isHeld && state === 'paused' ? 'held' : state;
-  return word === 'held' || word === 'failed' ? `${word} (${shortCommit(attemptedCommit)})` : word;
-}
-
-function gitTable(rows: readonly GitRow[], { style }: ViewContext): string {
-  if (rows.length === 0) return 'no repositories; add one with `trellis git add PROJECT URL`';
-  const records = rows.map((row) => ({
-    PROJECT: row.project,
-    STATE: stateOf(row),
-    RUNNING: shortCommit(row.commit ?? '-'),
-    BRANCH: row.branch,
-    'LAST ATTEMPT': row.attemptedAt === null ? '-' : when(row.attemptedAt),
-    HOST: row.host ?? '-',
-    URL: row.url,
-  }));
-  const problems = rows.flatMap(({ project, problem, state, deployKey, warnings }) => [
-    ...warnings.map((text) => `warning: ${project}: ${text}`),
-    ...(problem === null ? [] : [style.warn(problem.text), `  ${problem.todo}`]),
-    ...(state === 'stalled' && deployKey !== null ? [`  deploy key: ${deployKey}`] : []),
-  ]);
-  return [recordTable(records, style), ...problems].join('\n');
-}

@@ -2,7 +2,8 @@
 import { definePlugin } from '../../daemon/process/plugin.ts';
 import { deploymentOperations } from './operations/deployments.ts';
 import { setupOperations } from './operations/setup.ts';
-import { Poller, pollerKey } from './poller.ts';
+import { Poller } from './poller.ts';
+import { directoriesKey } from './read-repository.ts';
 import { webhookMount } from './webhook.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { automationSecret, readSecret } from '../tokens/service.ts';
@@ -22,7 +23,7 @@ export default definePlugin({
         purge: () => poller.cleanUp(),
       }),
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
-      services: { [pollerKey]: poller, [mountKey('git')]: webhook },
+      services: { [directoriesKey]: poller, [mountKey('git')]: webhook },
       background: { start: () => poller.start() },
     };
   },

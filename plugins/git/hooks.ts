@@ -27,13 +27,25 @@ const rollbacks = new Set([
 function beforeEdit(context: OperationContext, edit: Edit): Edit {
   const commit = context.editing?.commit;
   const puts = gitProjects(nodeOf(context)).flatMap((git) =>
-    recordPuts(git.project, recordOf(context, edit, git)),
+    recordPuts(git.project, { ...recordOf(context, edit, git), ...siteRecord(context, edit, git) }),
   );
   if (puts.length === 0 && commit === undefined) return edit;
   const message =
     commit === undefined ? edit.message : `${edit.message} (commit ${shortCommit(commit)})`;
   const others = edit.puts.filter(({ pointer }) => !puts.some((one) => one.pointer === pointer));
   return { ...edit, message, puts: [...others, ...puts] };
+}
+
+/** Any site that is added to a project takes the place of the one that `git add` asked for. */
+function siteRecord(
+  context: OperationContext,
+  { puts }: Edit,
+  git: GitProject,
+): Partial<GitRecord> {
+  if (git.site === null || context.editing?.call !== 'site/add') return {};
+  const { sites, services } = viewAfter(nodeOf(context), puts);
+  const own = sites.values().filter(({ service }) => services.get(service)?.source === git.project);
+  return own.some((one) => puts.some(({ object }) => object === one.id)) ? { site: null } : {};
 }
 
 function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): Partial<GitRecord> {

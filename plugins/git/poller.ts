@@ -4,12 +4,11 @@ import { join } from 'node:path';
 import { Limiter } from '../docker/queues.ts';
 import { asClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import type { HostContext } from '../../daemon/process/plugin.ts';
-import type { PluginKey } from '../api.ts';
 import { errorCharsMax, shortCommit } from './answers.ts';
 import { applyCommit } from './apply-commit.ts';
 import { limitFlags } from './build-limits.ts';
 import { BadCommit, Remote, type RemoteOptions } from './remote.ts';
-import type { GitProject } from './schema.ts';
+import { type GitProject, rehearsalSuffix } from './schema.ts';
 import { gitProjects, gitTopic, holdOf, operatorOf, type Work } from './status.ts';
 import { backoff } from '../timers.ts';
 import {
@@ -23,8 +22,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import { randomToken } from '../../daemon/trust/text-forms.ts';
 import { BuildLog } from '../../daemon/operations/deployments/build-log.ts';
 import { openDeployment } from '../../daemon/operations/deployments/deployments.ts';
-
-export const pollerKey: PluginKey<Poller> = 'git-poller';
+import { type GitDirectories } from './read-repository.ts';
 
 const retryMs = 10_000;
 const leaseWaitMs = 30_000;
@@ -38,9 +36,9 @@ interface Turn {
   isRunning: boolean;
 }
 
-export class Poller {
-  /** The directory in memory for keys. */
+export class Poller implements GitDirectories {
   readonly runDir: string;
+  readonly checkoutsDir: string;
   readonly #context: HostContext;
   readonly #node: NodeApi;
   readonly #turns = new Map<string, Turn>();
@@ -52,6 +50,7 @@ export class Poller {
   constructor(context: HostContext) {
     [this.#context, this.#node] = [context, context.member.node];
     this.runDir = join(context.runDir, `git-${this.#node.self.host.slice(0, 8)}`);
+    this.checkoutsDir = join(context.store.pluginDir('git'), 'checkouts');
   }
 
   start(): void {
@@ -66,17 +65,13 @@ export class Poller {
 
   /** Removes the keys and checkouts that a killed daemon has left. */
   async cleanUp(): Promise<void> {
-    for (const directory of [this.runDir, this.#checkouts()])
+    for (const directory of [this.runDir, this.checkoutsDir])
       await rm(directory, { recursive: true, force: true });
   }
 
   notePush(project: string): void {
     this.#pushes.set(project, randomToken(6));
     this.#publish();
-  }
-
-  #checkouts(): string {
-    return join(this.#context.store.pluginDir('git'), 'checkouts');
   }
 
   #schedule(): void {
@@ -115,6 +110,7 @@ export class Poller {
     turn.isRunning = true;
     try {
       await this.#poll(git);
+      await this.#addSite(project);
       turn.failures = 0;
       this.#report(project, null);
     } catch (cause) {
@@ -164,11 +160,27 @@ export class Poller {
     });
   }
 
+  /** A site cannot exist before its service. `hooks.ts` clears the record in the edit that adds it. */
+  async #addSite(project: string): Promise<void> {
+    const { gitProjects: all, services } = this.#node.envView();
+    const [domain, service = '', port, tls] = all?.get(project)?.site ?? [];
+    if (domain === undefined || !services.values().some(({ source }) => source === project)) return;
+    const { client } = await automationLogin(this.#context, operatorOf(this.#node, project));
+    const site = { domain, service, tls, noWait: true, ...(port && { port }) };
+    await client
+      .call('site/add', site, { signal: this.#context.timers.stopped })
+      .catch((error: unknown) => {
+        throw new Error(
+          `the domain ${domain} was not added, so add it or another one yourself: ${reasonOf(error)}`,
+        );
+      });
+  }
+
   async #deploy(git: GitProject, head: string, options: RemoteOptions): Promise<void> {
     const { project, request } = git;
     const [{ socket, store }, { signal }] = [this.#context, options];
     const { token, client } = await automationLogin(this.#context, operatorOf(this.#node, project));
-    const directory = join(this.#checkouts(), project);
+    const directory = join(this.checkoutsDir, project);
     const log = new BuildLog(client, { project });
     let commit = head;
     const step = (verb: string): void => {
@@ -185,7 +197,8 @@ export class Poller {
         await log.send({ isQueued: false, commit, ...remote.lastCommit });
         if (log.error !== null) throw asClusterError(log.error);
         const stateDir = store.pluginDir('git');
-        const flags = limitFlags(this.#node.envView());
+        const isRehearsed = request.endsWith(rehearsalSuffix) && git.outcome?.[1] !== request;
+        const flags = [...limitFlags(this.#node.envView()), ...(isRehearsed ? ['--rehearse'] : [])];
         await applyCommit(git, { directory, stateDir, commit, socket, token, signal, flags });
       });
     } catch (cause) {

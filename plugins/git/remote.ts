@@ -1,7 +1,7 @@
 /** Runs `git` against a repository, with limits and without root's own keys or settings. */
 import { mkdir, readFile, realpath, rm, writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { join } from 'node:path';
-import { refuse } from '../../daemon/base/errors.ts';
+import { refuse, ClusterError } from '../../daemon/base/errors.ts';
 import type { GitSource } from './schema.ts';
 import { outsideTree, submoduleMode, submodulesOf, type TreeEntry } from './submodules.ts';
 import { bytesIn } from '../../daemon/system/disk-usage.ts';
@@ -309,8 +309,11 @@ export class Remote {
       : source.url;
     if (repository?.path && /not our ref|not a tree object/.test(stderr))
       refuse(`${name} has no commit ${repository.commit}`, 'push that commit');
-    const [, reason, todo] = causes.find(([pattern]) => pattern.test(stderr)) ?? [];
-    if (reason !== undefined) refuse(`${name} ${reason}`, todo!);
+    const [cause, reason, todo] = causes.find(([pattern]) => pattern.test(stderr)) ?? [];
+    if (reason !== undefined) {
+      const details = cause === keyRefused && { isKeyRefused: true };
+      throw new ClusterError('CONFLICT', { reason: `${name} ${reason}`, todo: todo!, ...details });
+    }
     const [first = `exit code ${code}`] = stderr.split(/[\r\n]+/).filter((line) => /\w/.test(line));
     const password = credentials?.trim().replace(/^.*?:/, '');
     const shown = (password ? first.replaceAll(password, '***') : first).replace(
@@ -331,6 +334,8 @@ async function hasPostQuantumKex(): Promise<boolean> {
   return /^(sntrup761|mlkem)/m.test((await runTool('ssh', ['-Q', 'kex'])).stdout);
 }
 
+const keyRefused = /Permission denied \(/;
+
 const causes: readonly (readonly [output: RegExp, reason: string, todo: string])[] = [
   [
     /Host key verification failed/,
@@ -338,14 +343,14 @@ const causes: readonly (readonly [output: RegExp, reason: string, todo: string])
     'if you expect that, run `trellis git add` again with --new-host-key',
   ],
   [
-    /Permission denied \(/,
+    keyRefused,
     'does not accept the SSH key',
     'add it to the repository as a deploy key, or run `trellis git add` with another --credentials-file',
   ],
   [
     /could not read (Username|Password)|Authentication failed|error: 40[13]/,
     'needs credentials, or they are wrong or have expired',
-    'run `trellis git add` with a --credentials-file that has USER:TOKEN',
+    'give USER:TOKEN with --credentials-file',
   ],
   [
     /error: 30\d/,

@@ -48,6 +48,8 @@ const recordShape = z.object({
   request: textOrEmpty,
   /** Why deployments are paused. */
   paused: textOrNull,
+  /** The site to add once its service exists: its name, service, port or '', and certificate. */
+  site: orNull(z.tuple([z.string(), z.string(), z.string(), z.string()])),
 });
 
 export type GitRecord = Parsed<typeof recordShape>;
@@ -71,6 +73,9 @@ export const buildLimitParsers = {
   'build.memory': (text: string): PluginSettings | null =>
     text === 'off' || (parseDockerSize(text) ?? 0) >= 32 << 20 ? { buildMemory: text } : null,
 };
+
+/** Ends a request whose deployment is to be rehearsed. */
+export const rehearsalSuffix = ':rehearse';
 
 export function sourcePut(project: string, source: GitSource | null): LeafPut {
   return {

@@ -1,4 +1,4 @@
-/** What the git plugin offers to previews, and to the restore of a cluster. */
+/** What the git plugin offers to previews, to catalogs of templates, and to the restore of a cluster. */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { recordPuts } from './schema.ts';
@@ -8,6 +8,7 @@ import { applyCommit } from './apply-commit.ts';
 import { limitFlags } from './build-limits.ts';
 import { BadCommit, Remote } from './remote.ts';
 import { findGitProject, gitTopic } from './status.ts';
+import { directoriesKey, readRepository } from './read-repository.ts';
 
 export type { Remote } from './remote.ts';
 
@@ -16,6 +17,8 @@ export const gitProjects = {
   find: findGitProject,
   topic: gitTopic,
   openRemote: (...options: ConstructorParameters<typeof Remote>): Remote => new Remote(...options),
+  directoriesKey,
+  readRepository,
   applyCommit,
   limitFlags,
   isBadCommit: (error: unknown): boolean => error instanceof BadCommit,

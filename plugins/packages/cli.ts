@@ -14,14 +14,17 @@ import { applyFile, printNotes } from '../../daemon/cli/file-call.ts';
 import { planLines } from '../../daemon/commands/views/parts.ts';
 import type { Run } from '../../daemon/commands/spec.ts';
 import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
+import { isTemplateName } from './answers.ts';
 
 export async function run(run: Run): Promise<number> {
   const { name: place = '', hints, envFile } = run.params as Readonly<Record<string, string>>;
   const [base = '', query = ''] = place.includes('://') ? place.split(/(\?.*)/) : [place];
-  const isShipped = shippedNames.includes(place);
-  if (!isShipped && /^[\w-]+$/.test(place) && !existsSync(place))
-    throw invalid(`${place} is neither a file nor a shipped package (${shippedNames.join(', ')})`);
-  const content = isShipped ? undefined : await read(place);
+  const isInCluster = shippedNames.includes(place) || (isTemplateName(place) && !existsSync(place));
+  if (!isInCluster && /^[\w-]+$/.test(place) && !existsSync(place))
+    throw invalid(
+      `${place} is neither a file nor a shipped package (${shippedNames.join(', ')}); a template is named CATALOG/NAME, as \`trellis project templates ${place}\` shows`,
+    );
+  const content = isInCluster ? undefined : await read(place);
   const signature = content && (await read(`${base}.sig${query}`, true));
   if (content && !hints && existsSync(path.join(place, '../trellis.hints.yaml')))
     printNotes(run, ['ignoring trellis.hints.yaml, which is not signed: use it with --hints FILE']);
@@ -31,7 +34,11 @@ export async function run(run: Run): Promise<number> {
     hints: hints && (await read(hints)),
     envFile: envFile && (await read(envFile)),
   };
-  const [params, dry] = await preview(run, { ...run.params, ...files, name: path.basename(base) });
+  const [params, dry] = await preview(run, {
+    ...run.params,
+    ...files,
+    name: isInCluster ? place : path.basename(base),
+  });
   if (params['dryRun'] === true) printAnswer(run, dry);
   else {
     const deleted = dry.pruned.map((object) => `delete ${object}`);

@@ -1,4 +1,4 @@
-/** Checks a package, and applies it like any other file. */
+/** Checks a package, and applies it like any other file. `templates/` does the same for templates. */
 import { z } from 'zod';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
@@ -15,6 +15,10 @@ import { newRolePuts } from '../../daemon/operations/hosts/first-role.ts';
 import { objectIds } from '../../daemon/operations/object-ids.ts';
 import { valueParam } from '../../daemon/operations/desired/file-edits.ts';
 import { handle } from '../../daemon/operations/handle.ts';
+import { isTemplateName } from './answers.ts';
+import { changeCatalog, listTemplates } from './templates/catalogs.ts';
+import { describeTemplate, installTemplate } from './templates/install.ts';
+import { invalid } from '../../daemon/base/errors.ts';
 
 const upload = z
   .base64()
@@ -23,14 +27,32 @@ const upload = z
 const uploads = { content: upload, signature: upload, hints: upload, envFile: upload };
 const operation = handle(commands.import, {
   params: { ...uploads, set: z.record(z.string().max(128), valueParam).default({}) },
-  privilege: ({ unsigned }) => (unsigned ? 'import a package without an approved signer' : null),
-  run,
+  privilege: ({ unsigned, privileged }) =>
+    (unsigned && 'import a package without an approved signer') ||
+    (privileged ? 'give a template access to the hosts' : null),
+  run: (context, given) =>
+    given.content === undefined && isTemplateName(given.name)
+      ? installTemplate(context, given)
+      : run(context, given),
 });
 
-export default definePlugin({ operations: () => [operation] });
+export default definePlugin({
+  operations: (tools) => [
+    operation,
+    handle(commands['project catalog'], (context, given) => changeCatalog(context, tools, given)),
+    handle(commands['project templates'], async (context, { word = '', project }) => {
+      const list = await listTemplates(context, word);
+      if (!isTemplateName(word)) return list;
+      return { ...list, details: await describeTemplate(context, word, project) };
+    }),
+  ],
+  neededBlobs: (node) => [...(node.envView().catalogs?.values() ?? [])].map(({ blob }) => blob),
+});
 
 async function run(context: OperationContext, given: Given): Promise<ApplyAnswer> {
   const node = nodeOf(context, given);
+  if ((given.domain ?? given.tls) !== undefined || given.privileged)
+    throw invalid('--domain, --tls and --privileged apply only to a template');
   await checkSignature(given);
   const { params: read, notes, send, inFile = (error) => error } = await inputOf(context, given);
   const options = { noPlan: false, noPush: false, pull: false, now: false, fileName: given.name };

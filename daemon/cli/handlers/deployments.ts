@@ -23,6 +23,11 @@ export async function run(run: Run): Promise<void> {
     const reason = '--log and --confirm cannot be combined';
     throw new ClusterError('USAGE', { reason, command: 'project deployments' });
   }
+  if (params['rehearse'] && !isConfirm)
+    throw new ClusterError('USAGE', {
+      reason: '--rehearse needs --confirm',
+      command: 'project deployments',
+    });
   if (isLog) {
     const onData = (data: unknown): void => {
       const lines = (data as DeploymentOutput).text.split('\n').map((line) => plainText(line));
@@ -37,7 +42,12 @@ export async function run(run: Run): Promise<void> {
     const held = await client.call('project/confirm-deployment', { ...named, dryRun: true });
     const age = `the data was measured at ${when(held.at)}, when the deployment was held; if the project has run since you copied its data, the copy lacks those writes`;
     await askForConfirmation(run, [...held.dataChanges, age]);
-    const confirmed = { ...named, number: held.number, noWait: params['noWait'] === true };
+    const confirmed = {
+      ...named,
+      number: held.number,
+      noWait: params['noWait'] === true,
+      ...(params['rehearse'] === true && { rehearse: true }),
+    };
     const hooks = progressHooks(run);
     // The deployment may take long, or never begin.
     if (run.options.isConfirmed)

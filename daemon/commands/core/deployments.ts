@@ -53,6 +53,9 @@ export const deploymentCommands = section('services', {
       booleanFlag('confirm', 'Accept the data changes of a held deployment, and deploy it', {
         only: 'cli',
       }),
+      booleanFlag('rehearse', "With --confirm, try it on a copy of the project's data first", {
+        only: 'cli',
+      }),
       booleanFlag('no-wait', 'With --confirm, return without waiting for the deployment', {
         only: 'cli',
       }),
@@ -90,6 +93,7 @@ export const deploymentCommands = section('services', {
     positionals: ofDeployment,
     flags: [
       booleanFlag('dry-run', 'Only return the held deployment'),
+      booleanFlag('rehearse', "Try it on a copy of the project's data first"),
       booleanFlag('no-wait', 'Return without waiting for the deployment'),
     ],
     answer: typed<DeploymentRow>(),

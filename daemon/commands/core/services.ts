@@ -247,6 +247,7 @@ export const serviceCommands = section('services', {
   'project ls': command({
     summary: 'List projects with their hosts and services',
     ...readOnlyAccess,
+    flags: [booleanFlag('all', 'Also list projects from Git that have no services yet')],
     examples: ['trellis project ls'],
     answer: typed<readonly ProjectRow[]>(),
     view: projectLs,

@@ -1,6 +1,6 @@
 /** Formats the deployments of a project. */
 import type { DeploymentRow } from '../../answers/deployment.ts';
-import { listView, when } from '../layout.ts';
+import { listView, when, diffLines } from '../layout.ts';
 import type { ViewContext } from '../terminal.ts';
 
 const table = listView<DeploymentRow>('no deployments are recorded', (row) => ({
@@ -27,6 +27,7 @@ function detailsOf(row: DeploymentRow, { style }: ViewContext): readonly string[
   const { plan, dataChanges, warnings, snapshot, error, todo } = row;
   return [
     ...plan,
+    ...diffLines(row.diff ?? [], style),
     ...[...dataChanges, ...warnings].map((text) => style.warn(`warning: ${text}`)),
     ...(error === null ? [] : [style.bad(error)]),
     ...(todo === null ? [] : [todo]),

@@ -29,7 +29,7 @@ import {
   snapshotOf,
   titleOf,
 } from './deployments.ts';
-import { deployedBy, newDeployment, planOf, triggerOf } from './new-deployment.ts';
+import { deployedBy, newDeployment, planOf, triggerOf, diffOf } from './new-deployment.ts';
 import { forkHooks } from '../forks.ts';
 
 const errorCharsMax = 1_500;
@@ -94,7 +94,8 @@ export function withResult(
 ): Deployment {
   const [node, { id }] = [nodeOf(context), deployment];
   const result = { id, state, host: node.self.host, snapshot: snapshotOf(node, deployment) };
-  return { ...deployment, result: { ...result, error: error.slice(0, errorCharsMax) } };
+  const atMs = Math.round(context.clock.wallMs());
+  return { ...deployment, result: { ...result, atMs, error: error.slice(0, errorCharsMax) } };
 }
 
 function statePuts(context: OperationContext, deployment: Deployment, edit?: Edit): LeafPut[] {
@@ -164,7 +165,8 @@ export class Deploying {
       if (isSame && held?.result?.state === 'confirmed') continue;
       // Each commit has its own record, but an update that is tried again does not.
       if (held === undefined || !isSame || held.trigger === 'git') {
-        const [fresh] = this.#recordOf(edit, project, { services, ...data });
+        const diff = await diffOf(node, project, edit);
+        const [fresh] = this.#recordOf(edit, project, { services, diff, ...data });
         await this.#deployer.save(context, (held = withResult(context, fresh, 'held')));
       }
       throw new ClusterError('DEPLOYMENT_HELD', {
@@ -188,7 +190,9 @@ export class Deploying {
         else
           await this.#deployer.builds.report(context, project, { isNew: false, lines, source: {} });
       };
-      const outcome = await forkHooks()?.rehearse(context, { project, edit }, log);
+      const held = heldDeployment(nodeOf(context), project, triggerOf(context));
+      const isAsked = held?.result?.rehearses === true;
+      const outcome = await forkHooks()?.rehearse(context, { project, edit, isAsked }, log);
       if (outcome == null) continue;
       if (outcome.hasPassed) rehearsal.result = [outcome.text];
       else await this.#failRehearsal(this.#recordOf(edit, project, { services })[0], outcome.text);
@@ -292,5 +296,6 @@ function closingPuts(context: OperationContext, project: string): readonly LeafP
   }
   const seen = observedState(node, last);
   const isFinal = seen === 'deployed' || seen === 'failed' || seen === 'rolled-back';
-  return [resultPut(withResult(context, last, isFinal ? seen : 'superseded'))];
+  const closed = withResult(context, last, isFinal ? seen : 'superseded');
+  return [resultPut({ ...closed, result: { ...closed.result!, atMs: 0 } })];
 }

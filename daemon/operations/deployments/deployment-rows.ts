@@ -11,6 +11,8 @@ import {
   logCommand,
   restoreAdvice,
   type DeploymentRow,
+  isInProgress,
+  type DeploymentSummary,
 } from '../../answers/deployment.ts';
 import {
   crashingServices,
@@ -94,13 +96,35 @@ export function deploymentRow(node: NodeApi, deployment: Deployment, nowMs: numb
     snapshot,
     error: (result?.state !== 'confirmed' && result?.error) || null,
     todo: todos[state] ?? null,
+    ...(!isInProgress({ state }) && durationOf(deployment)),
+    ...(isKept(deployment) && !deployment.isFirst && { isReversible: true }),
+    ...(deploymentsOf(node, project).find(isKept)?.id === deployment.id && { isCurrent: true }),
   };
 }
 
+/** Whether a deployment has changed the project, and was not undone automatically. */
+function isKept({ isApplied, result }: Deployment): boolean {
+  return isApplied && result?.state !== 'rolled-back';
+}
+
+function durationOf({ atMs, preparedMs, result }: Deployment): Pick<DeploymentRow, 'durationMs'> {
+  return result?.atMs ? { durationMs: Math.max(0, result.atMs - atMs) + preparedMs } : {};
+}
+
+export function summaryOf(row: DeploymentRow): DeploymentSummary {
+  const { number, state, trigger, at, operator, commit, author, message } = row;
+  return { number, state, trigger, at, operator, commit, author, message };
+}
+
 /** Newest first, beginning with one that is being built. */
-export function deploymentRows(node: NodeApi, project: string, nowMs: number): DeploymentRow[] {
+export function deploymentRows(
+  node: NodeApi,
+  project: string,
+  nowMs: number,
+  max?: number,
+): DeploymentRow[] {
   const all = deploymentsOf(node, project);
-  const rows = all.map((one) => deploymentRow(node, one, nowMs));
+  const rows = all.slice(0, max).map((one) => deploymentRow(node, one, nowMs));
   const build = buildOf(node, project);
   if (build === undefined || all.some(({ id }) => id === build.id)) return rows;
   const { operator, commit, author, message } = build;

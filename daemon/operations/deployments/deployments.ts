@@ -21,6 +21,10 @@ export function isProject({ storage }: EnvView, name: string): boolean {
   return storage.get(name)?.source === name;
 }
 
+export function hasServices({ services }: EnvView, project: string): boolean {
+  return services.values().some(({ source }) => source === project);
+}
+
 /** Whether the caller is the token with which Git or automatic updates deploy a project. */
 export function isAutomation({ node, caller }: OperationContext): boolean {
   return node !== null && hasAutomation(node, caller.session?.operator ?? '');

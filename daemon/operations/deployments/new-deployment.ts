@@ -3,7 +3,6 @@ import type { Deployment } from '../../../crdt/deployment-records.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { withMore } from '../../../crdt/listed.ts';
-import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -12,10 +11,20 @@ import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { inputsAfter, viewAfter } from '../planning/plan-after.ts';
 import { freshWarnings, warningsNow } from '../planning/planning.ts';
 import { newDeploymentId, type Build } from './builds.ts';
-import { automaticSnapshots, deploymentsOf, isAutomation, isProject } from './deployments.ts';
+import {
+  automaticSnapshots,
+  deploymentsOf,
+  isAutomation,
+  isProject,
+  hasServices,
+} from './deployments.ts';
 import { propose } from '../../health/plans/proposal.ts';
+import { ProjectHistory } from '../history/project-history.ts';
+import { compareDefinitions } from '../history/compare-definitions.ts';
 
 const [linesMax, lineCharsMax, servicesMax] = [10, 600, 200];
+
+const [diffLinesMax, diffCharsMax] = [20, 120];
 
 const triggers: Readonly<Record<string, Deployment['trigger']>> = {
   'desired/apply': 'apply',
@@ -58,10 +67,6 @@ export function deployedBy(node: NodeApi, edit: Edit): ReadonlyMap<string, reado
   );
 }
 
-function hasServices({ services }: EnvView, project: string): boolean {
-  return services.values().some(({ source }) => source === project);
-}
-
 function definitionOf(service: Service): unknown {
   return { ...objectInFile('service', service), count: null, version: service.imageVersion };
 }
@@ -86,6 +91,21 @@ export function planOf(
   };
 }
 
+/** Returns the start of the difference that an edit would make to a project. */
+export async function diffOf(
+  node: NodeApi,
+  project: string,
+  { puts }: Edit,
+): Promise<Deployment['diff']> {
+  if (!hasServices(node.envView(), project)) return [];
+  const history = new ProjectHistory(node, project);
+  const all = await compareDefinitions(history.current, history.stateAfter(puts), true);
+  return all.slice(0, linesMax).map((one) => ({
+    ...one,
+    lines: withMore(one.lines, diffLinesMax).map((line) => line.slice(0, diffCharsMax)),
+  }));
+}
+
 /** A service's rollback returns to the commit of the deployment before the last. */
 function previousCommit(context: OperationContext, project: string): string | null {
   if (context.editing?.call !== 'service/rollback') return null;
@@ -107,12 +127,14 @@ export function newDeployment(
   const node = nodeOf(context);
   const [last] = deploymentsOf(node, project);
   const trigger = fields.trigger ?? triggerOf(context);
+  const atMs = Math.round(context.clock.wallMs());
   const isResumed = last?.result?.state === 'confirmed' && last.trigger === trigger;
   return {
     project,
     id: build?.id ?? newDeploymentId(),
     number: (last?.number ?? 0) + Number(!isResumed),
-    atMs: Math.round(context.clock.wallMs()),
+    atMs,
+    preparedMs: Math.max(0, atMs - (build?.atMs ?? atMs)),
     host: node.self.host,
     operator: sessionOf(context, 'deploying').operator,
     trigger,
@@ -123,6 +145,7 @@ export function newDeployment(
     isAutomatic: isAutomation(context),
     isFirst: !hasServices(node.envView(), project),
     ticket: '',
+    diff: [],
     snapshot: null,
     earlierSnapshot: automaticSnapshots(node, project).at(-1) ?? '',
     result: null,

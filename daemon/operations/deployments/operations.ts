@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
-import type { Deployment } from '../../../crdt/deployment-records.ts';
+import { type Deployment, appliedIn } from '../../../crdt/deployment-records.ts';
 import { isAtOrBelow } from '../../../crdt/files/names.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import { definedFields } from '../../base/defined.ts';
@@ -19,7 +19,7 @@ import type { HostTools } from '../tools.ts';
 import { pollUntil, waitAtMost } from '../until.ts';
 import { buildOf } from './builds.ts';
 import { withResult, type Deployer } from './deployer.ts';
-import { logCommand, type DeploymentRow } from '../../answers/deployment.ts';
+import { logCommand, type DeploymentRow, isInProgress } from '../../answers/deployment.ts';
 import { deploymentRow, deploymentRows } from './deployment-rows.ts';
 import {
   deploymentsOf,
@@ -27,18 +27,24 @@ import {
   isAutomation,
   isProject,
   openDeployment,
+  hasServices,
 } from './deployments.ts';
 import { finish } from './finish.ts';
 import { viewWithRemoved } from './removed-projects.ts';
+import { type ObjectDiff } from '../../../crdt/compose/export/definition.ts';
+import { ProjectHistory } from '../history/project-history.ts';
+import { compareDefinitions } from '../history/compare-definitions.ts';
+import { requireRehearsals } from '../forks.ts';
 
 const followEveryMs = 300;
-const inProgress: readonly string[] = ['queued', 'building', 'rolling-out'];
 
 export function deploymentOperations(deployer: Deployer, tools: HostTools): readonly Operation[] {
   return [
-    handle(commands['project deployments'], (context, { project, number }) => {
+    handle(commands['project deployments'], async (context, { project, number }) => {
       const rows = rowsOf(context, project);
-      return number === undefined ? rows : [numbered(rows, project, number)];
+      if (number === undefined) return rows;
+      const row = numbered(rows, project, number);
+      return [{ ...row, diff: await differenceOf(context, row) }];
     }),
     handle(commands['project deployment-log'], sendLog),
     handle(commands['project log-part'], (context, { project, id, offset }) =>
@@ -92,7 +98,8 @@ export function deploymentOperations(deployer: Deployer, tools: HostTools): read
 function rowsOf(context: OperationContext, project: string): readonly DeploymentRow[] {
   const node = nodeOf(context);
   const rows = deploymentRows(node, project, context.clock.wallMs());
-  if (rows.length > 0 || isProject(node.envView(), project)) return rows;
+  const view = node.envView();
+  if (rows.length > 0 || isProject(view, project) || view.gitProjects?.has(project)) return rows;
   throw notFound('Compose project', project, 'trellis project ls');
 }
 
@@ -104,6 +111,19 @@ function numbered(rows: readonly DeploymentRow[], project: string, number?: numb
     `${number ?? `of ${project}`}`,
     `trellis project deployments ${project}`,
   );
+}
+
+async function differenceOf(
+  context: OperationContext,
+  { project, number }: DeploymentRow,
+): Promise<readonly ObjectDiff[]> {
+  const node = nodeOf(context);
+  const stored = deploymentsOf(node, project).find((one) => one.number === number);
+  if (!stored?.isApplied || !hasServices(node.envView(), project)) return stored?.diff ?? [];
+  for await (const { writes, before, after } of new ProjectHistory(node, project).versions())
+    if (appliedIn(writes, project) === stored.id)
+      return await compareDefinitions(before, after, context.isViewer);
+  return [];
 }
 
 async function sendLog(
@@ -148,7 +168,7 @@ async function sendLog(
     )
       continue;
     row = now ?? row;
-    if (!follow || now === undefined || !inProgress.includes(now.state)) return row!;
+    if (!follow || now === undefined || !isInProgress(now)) return row!;
     await context.timers.sleep(followEveryMs, context.signal);
   }
 }
@@ -160,7 +180,13 @@ function hasNumber(context: OperationContext, project: string, number: number): 
 async function confirm(
   deployer: Deployer,
   context: OperationContext,
-  { project, number, dryRun, noWait }: ParamsOf<(typeof commands)['project confirm-deployment']>,
+  {
+    project,
+    number,
+    dryRun,
+    noWait,
+    rehearse,
+  }: ParamsOf<(typeof commands)['project confirm-deployment']>,
 ): Promise<DeploymentRow> {
   const node = nodeOf(context);
   const rowOf = (one: Deployment): DeploymentRow =>
@@ -176,20 +202,26 @@ async function confirm(
         : `deployment ${number} of ${project} is not held`,
       `see \`trellis project deployments ${project}\``,
     );
-  if (dryRun) return rowOf(held);
+  if (rehearse) requireRehearsals(node);
+  if (dryRun) return { ...rowOf(held), diff: held.diff };
   const confirmed = withResult(
     context,
     held,
     'confirmed',
     `by ${context.caller.session!.operator}`,
   );
-  await deployer.save(context, { ...confirmed, result: { ...confirmed.result!, host: held.host } });
+  const result = {
+    ...confirmed.result!,
+    host: held.host,
+    ...(rehearse && { rehearses: true as const }),
+  };
+  await deployer.save(context, { ...confirmed, result });
   if (!noWait) context.progress(`Deploying ${project} (deployment ${held.number})`);
   const check = (): DeploymentRow | null => {
     const row = rowOf(
       deploymentsOf(node, project).find(({ trigger }) => trigger === held.trigger)!,
     );
-    return noWait || !inProgress.includes(row.state) ? row : null;
+    return noWait || !isInProgress(row) ? row : null;
   };
   const timedOut = () => ({
     what: `the deployment of ${project}`,

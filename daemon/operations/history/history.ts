@@ -1,6 +1,6 @@
 /** `trellis history` lists who changed what, newest first, and `trellis history undo` reverts one of those changes. */
 import { z } from 'zod';
-import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf, type LeafPut, segmentsOf } from '../../../crdt/document/leaves.ts';
 import { objectKinds, sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import { ClusterError, invalid, refuse } from '../../base/errors.ts';
 import { envDoc, type NodeApi, type PastEdit } from '../../node-api.ts';
@@ -27,12 +27,16 @@ import { resumeLaterStorage } from '../data/resumed-storage.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { formatUndoChange, formatKeptField } from '../../commands/views/format-change.ts';
 import { parsePartMessage } from '../../../crdt/older-reasons.ts';
-import { isProgress } from '../../../crdt/deployment-records.ts';
+import { isProgress, appliedIn } from '../../../crdt/deployment-records.ts';
 import { forbidden, mayView } from '../environments/access.ts';
+import { deploymentsOf } from '../deployments/deployments.ts';
+import { deploymentRow, summaryOf } from '../deployments/deployment-rows.ts';
 
 /** The maximum number of history entries listed when old and new values are included. */
 const valuedEntriesMax = 500;
 const progressFieldsMax = 10;
+/** Reading a larger edit only to name its deployment would slow the list down. */
+const deploymentFieldsMax = 2_000;
 
 const filterShape = {
   path: z.string().max(500).optional(),
@@ -68,13 +72,25 @@ async function list(context: OperationContext, given: HistoryParams): Promise<Hi
     if (edit.doc.startsWith('env/') && !mayView(context, edit.doc.slice('env/'.length))) continue;
     if (filter?.isMeant(edit) === false || !isInScope(context, edit)) continue;
     if (isOnlyProgress(node, edit)) continue;
-    const row = rowOf(node, edit);
+    const row = { ...rowOf(node, edit), ...deploymentIn(context, edit) };
     if (values && subjects !== null && edit.doc === envDoc(node)) {
       const details = changesOf(node, subjects, edit, filter?.concerns);
       rows.push({ ...row, ...details, isUndoable: details.standing > 0 && canRevert(node, edit) });
     } else rows.push(row);
   }
   return rows;
+}
+
+function deploymentIn(context: OperationContext, edit: PastEdit): Pick<HistoryRow, 'deployment'> {
+  const node = nodeOf(context);
+  const writes =
+    edit.doc === envDoc(node) && edit.opCount <= deploymentFieldsMax ? node.past.writes(edit) : [];
+  const [, project] = segmentsOf(writes.find((put) => isProgress(put))?.pointer ?? '/');
+  const id = project && appliedIn(writes, project);
+  const found = id && deploymentsOf(node, project).find((one) => one.id === id);
+  if (!found) return {};
+  const row = deploymentRow(node, found, context.clock.wallMs());
+  return { deployment: { project: found.project, ...summaryOf(row) } };
 }
 
 /** Whether an edit only records how far a deployment has got. */

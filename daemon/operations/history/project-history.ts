@@ -83,6 +83,16 @@ export class ProjectHistory {
     throw notFound('version', prefix, `trellis project versions ${this.project}`);
   }
 
+  /** Returns the state to which an edit would lead. */
+  stateAfter(puts: readonly LeafPut[]): ProjectState {
+    const all = new Map([...this.#leaves].map(([id, leaves]) => [id, new Map(leaves)]));
+    for (const { object, pointer, value } of puts)
+      if (pointer === '/source' && value === this.project && !all.has(object))
+        all.set(object, new Map());
+    for (const { object, pointer, value } of puts) all.get(object)?.set(pointer, value);
+    return this.#state(all);
+  }
+
   #concerns({ object, pointer }: LeafPut): boolean {
     if (object !== 'settings') return this.#track(object);
     return pointer.startsWith('/images/') || pointer.startsWith(variablesPointer(''));
@@ -100,11 +110,9 @@ export class ProjectHistory {
     return this.#leaves.has(object);
   }
 
-  #state(): ProjectState {
-    const settings = this.#leaves.get('settings')!;
-    const objects = [...this.#leaves.values()].flatMap(
-      (leaves) => objectOf(leaves, settings) ?? [],
-    );
+  #state(all = this.#leaves): ProjectState {
+    const settings = all.get('settings')!;
+    const objects = [...all.values()].flatMap((leaves) => objectOf(leaves, settings) ?? []);
     return new Map(objects.map((one) => [`${one.kind} ${one.name}`, one]));
   }
 }

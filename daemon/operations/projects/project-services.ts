@@ -23,11 +23,19 @@ import { servicesOfProject } from '../services/named-service.ts';
 import { notFound } from '../../base/only-match.ts';
 import { protectionOf } from '../../health/protection/protection.ts';
 import { toObstacles } from '../../answers/protection.ts';
+import { deploymentRows, summaryOf } from '../deployments/deployment-rows.ts';
 
 export const projectServiceOperations: readonly Operation[] = [
   handle(serviceCommands['project ls'], (context, given) => {
     const node = memberOf(context, given);
-    return projectRows(node, worldOf(node, context.leases));
+    const rows = projectRows(node, worldOf(node, context.leases));
+    const waiting = [...((given.all && node.envView().gitProjects?.keys()) || [])]
+      .filter((project) => rows.every(({ name }) => name !== project))
+      .map((name) => ({ name, hosts: [], services: [] }));
+    return [...rows, ...waiting].map((row): ProjectRow => {
+      const [latest] = deploymentRows(node, row.name, context.clock.wallMs(), 1);
+      return { ...row, ...(latest && { deployment: summaryOf(latest) }) };
+    });
   }),
   handle(serviceCommands['project show'], (context, given) => {
     const node = memberOf(context, given);

@@ -1,13 +1,12 @@
 /** Reads the files and directories that the user drops or selects, and determines which file to apply. */
 import type { ExtraFile } from '../../compose/extra-files.ts';
+import { composeNames } from '../../compose/compose-text.ts';
 
 const filesMax = 2_000;
 const bytesMax = 32 << 20;
 
 /** Files that the user has dropped or selected, before they are read. */
 export type ChosenFiles = readonly (readonly [path: string, file: File])[];
-
-const composeNames = ['compose.yaml', 'compose.yml', 'docker-compose.yaml', 'docker-compose.yml'];
 
 /** Returns the path of the file to apply, or null if there are only additional files. */
 function mainOf(paths: readonly string[]): string | null {

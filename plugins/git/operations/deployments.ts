@@ -7,9 +7,9 @@ import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { warningMark } from '../../../daemon/answers/wire.ts';
-import type { GitRow } from '../answers.ts';
+import { type GitRow, type GitRequested } from '../answers.ts';
 import { driftOf, fingerprintOf } from '../drift.ts';
-import { recordPuts } from '../schema.ts';
+import { recordPuts, rehearsalSuffix } from '../schema.ts';
 import {
   appliedState,
   failureOf,
@@ -27,7 +27,16 @@ import { callOf } from '../../../daemon/commands/call.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import { reportStep } from '../../../daemon/operations/progress.ts';
 import { pollUntil } from '../../../daemon/operations/until.ts';
-import { isAutomation } from '../../../daemon/operations/deployments/deployments.ts';
+import {
+  isAutomation,
+  hasServices,
+  deploymentsOf,
+} from '../../../daemon/operations/deployments/deployments.ts';
+import { type ObjectDiff } from '../../../crdt/compose/export/definition.ts';
+import { appliedIn } from '../../../crdt/deployment-records.ts';
+import { ProjectHistory } from '../../../daemon/operations/history/project-history.ts';
+import { compareDefinitions } from '../../../daemon/operations/history/compare-definitions.ts';
+import { requireRehearsals } from '../../../daemon/operations/forks.ts';
 
 export const deploymentOperations: readonly Operation[] = [
   handle(commands['git ls'], (context, given) => {
@@ -61,24 +70,49 @@ export const deploymentOperations: readonly Operation[] = [
 
 async function request(
   context: OperationContext,
-  { project, noWait }: ParamsOf<(typeof commands)['git resume']>,
+  { project, noWait, dryRun, rehearse }: ParamsOf<(typeof commands)['git resume']>,
   mayOverwrite: boolean,
   isResumed: boolean,
-): Promise<GitRow> {
+): Promise<GitRequested> {
   const node = nodeOf(context);
   const [view, git] = [node.envView(), findGitProject(node, project)];
   const [hold, drift] = [holdOf(view, git), driftOf(view, project)];
   if (hold !== null && (git.paused === null ? !mayOverwrite : !isResumed))
     refuse(hold.text, hold.todo);
+  if (rehearse) requireRehearsals(node);
+  if (dryRun)
+    return { ...gitRow(node, project), diff: await undoneChanges(context, project, drift) };
   if (drift.length > 0)
     context.progress(`${warningMark}the repository replaces the changes to ${firstOf(drift)}`);
   const accepted = drift.length > 0 && { fingerprint: fingerprintOf(view, project) };
-  const puts = recordPuts(project, { request: randomToken(6), paused: null, ...accepted });
+  const token = randomToken(6) + (rehearse ? rehearsalSuffix : '');
+  const puts = recordPuts(project, { request: token, paused: null, ...accepted });
   await editDocument(context, {
     message: `${isResumed ? 'resume' : 'request'} deployment of ${project} from Git`,
     puts,
   });
   return noWait ? gitRow(node, project) : await waitForOutcome(context, project);
+}
+
+/** Compares the objects that have drifted with the version that Git deployed last. */
+async function undoneChanges(
+  context: OperationContext,
+  project: string,
+  drift: readonly string[],
+): Promise<readonly ObjectDiff[]> {
+  const node = nodeOf(context);
+  if (drift.length === 0 || !hasServices(node.envView(), project)) return [];
+  const history = new ProjectHistory(node, project);
+  const last = deploymentsOf(node, project).find(
+    ({ trigger, isApplied, result }) =>
+      trigger === 'git' && isApplied && result?.state !== 'rolled-back',
+  );
+  for await (const { writes, after } of last === undefined ? [] : history.versions())
+    if (appliedIn(writes, project) === last?.id) {
+      const all = await compareDefinitions(history.current, after);
+      return all.filter(({ object }) => drift.includes(object));
+    }
+  return [];
 }
 
 /** Waits until the latest request is answered. Throws DEPLOYMENT_HELD or DEPLOYMENT_FAILED unless its commit is applied. */

@@ -1,17 +1,19 @@
-/** `trellis git add`, `webhook` and `rm`. */
+/** `trellis git inspect`, `add`, `webhook` and `rm`. */
 import commands from '../commands.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
-import { invalid, refuse } from '../../../daemon/base/errors.ts';
+import { invalid, refuse, asClusterError } from '../../../daemon/base/errors.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { warningMark } from '../../../daemon/answers/wire.ts';
-import type { GitAdded } from '../answers.ts';
+import { type GitAdded, type GitInspection } from '../answers.ts';
 import { waitForOutcome } from './deployments.ts';
-import { pollerKey } from '../poller.ts';
+import { inspect, type InspectParams } from './inspect.ts';
+import { directoriesKey, readRepository, type GitDirectories } from '../read-repository.ts';
+import { cleanCredentials, sourceOf } from '../source.ts';
 import { isSshUrl, newDeployKey, Remote } from '../remote.ts';
-import { recordKeys, recordPuts, sourcePut, type GitSource } from '../schema.ts';
+import { recordKeys, recordPuts, sourcePut, type GitRecord } from '../schema.ts';
 import { findGitProject, gitProjects, gitRow, operatorOf } from '../status.ts';
 import { automationSecret, removeAutomation, setUpAutomation } from '../../tokens/service.ts';
 import { randomToken } from '../../../daemon/trust/text-forms.ts';
@@ -23,15 +25,29 @@ import { selfHost } from '../../../daemon/member/self.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { hostFactOf } from '../../../daemon/health/state/host-rows.ts';
 import { callOf } from '../../../daemon/commands/call.ts';
+import { memoized } from '../../../crdt/memoized.ts';
+import { type NodeApi } from '../../../daemon/node-api.ts';
+import { readSiteName } from '../../../crdt/addresses/site-name.ts';
+import { clusterName } from '../../../crdt/compose/project-name.ts';
+import { projectSettingsLevel } from '../../../crdt/file/project-settings.ts';
+import { storesSettings } from '../../../daemon/operations/projects/project-settings.ts';
+import { firstRole, firstRoleName } from '../../../daemon/operations/hosts/first-role.ts';
+import { objectIds } from '../../../daemon/operations/object-ids.ts';
 
 type AddParams = ParamsOf<(typeof commands)['git add']>;
 
 const projectsMax = 100;
 
+/** The deploy keys that `git inspect` has shown, by URL. `git add` stores them. */
+const shownKeys = memoized((_node: NodeApi) => new Map<string, [secret: string, shown: string]>());
+
 export function setupOperations(tools: HostTools): readonly Operation[] {
   return [
     handle(commands['git add'], (context, given) =>
-      add(context, tools.plugin(pollerKey).runDir, given),
+      add(context, tools.plugin(directoriesKey).runDir, given),
+    ),
+    handle(commands['git inspect'], (context, given) =>
+      inspectWithKey(context, tools.plugin(directoriesKey), given),
     ),
     handle(commands['git webhook'], async (context, { project }) => {
       const node = nodeOf(context);
@@ -63,6 +79,48 @@ export function setupOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
+async function inspectWithKey(
+  context: OperationContext,
+  directories: GitDirectories,
+  given: InspectParams,
+): Promise<GitInspection> {
+  const [node, { project }, url] = [nodeOf(context), given, given.url.trim()];
+  const read = (credentials: string | undefined): Promise<GitInspection> =>
+    readRepository(context, directories, { ...given, credentials }, (checkout) =>
+      inspect(context, given, checkout),
+    );
+  if (given.credentials !== undefined || !isSshUrl(url)) return await read(given.credentials);
+  const keys = shownKeys(node);
+  if (!keys.has(url))
+    keys.set(url, await newDeployKey(directories.runDir, operatorOf(node, project)));
+  const [secret, deployKey] = keys.get(url)!;
+  return await read(secret).catch((error: unknown) => {
+    if (asClusterError(error).details['isKeyRefused'] !== true) throw error;
+    const lists = { paths: [], variables: [], services: [], grants: [], problems: [] };
+    return { ...lists, project, deployKey, branch: '', commit: '', message: '' };
+  });
+}
+
+/** Returns the site to add after the first deployment. */
+function siteOf(
+  node: NodeApi,
+  { project, domain, service, port, tls }: AddParams,
+): GitRecord['site'] {
+  if (domain === undefined && (service ?? port ?? tls) === undefined) return null;
+  if (domain === undefined || service === undefined)
+    throw invalid('specify both --domain and --service');
+  const read = readSiteName(domain);
+  if ('fault' in read) throw invalid(`the domain ${read.fault}`);
+  if (!storesSettings(node.envView()))
+    refuse(
+      `--domain requires feature level ${projectSettingsLevel}`,
+      'use `trellis site add` after the deployment',
+    );
+  if (node.envView().sites.has(read.name))
+    refuse(`site ${read.name} already exists`, 'choose another domain');
+  return [read.name, clusterName(project, service), String(port ?? ''), tls ?? 'acme'];
+}
+
 async function add(context: OperationContext, runDir: string, given: AddParams): Promise<GitAdded> {
   const [node, { project }] = [nodeOf(context), given];
   const known = node.envView().gitProjects?.get(project)?.source;
@@ -70,17 +128,26 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
     refuse(`the limit is ${projectsMax} repositories`, 'remove one with `trellis git rm`');
   if (given.role !== undefined) assertRole(node, given.role);
   let source = sourceOf(given, known);
+  const site = siteOf(node, given);
   const editOf = (): Edit => ({
     message: `deploy ${project} from branch ${source.branch} of ${source.url}`.slice(0, 400),
-    puts: [sourcePut(project, source), ...recordPuts(project, { request: randomToken(6) })],
+    puts: [
+      // The project's token may not create a role.
+      ...(firstRole(node, firstRoleName, objectIds(context, node))?.puts ?? []),
+      sourcePut(project, source),
+      ...recordPuts(project, { request: randomToken(6), ...(site && { site }) }),
+    ],
   });
   tryDocument(context, editOf());
   let credentials =
     given.credentials === undefined ? null : cleanCredentials(given.credentials, source.url);
   let deployKey = '';
   const isStored = credentials === null && source.hasCredentials;
-  const needsKey = credentials === null && !isStored && isSshUrl(source.url);
-  if (needsKey) [credentials, deployKey] = await newDeployKey(runDir, operatorOf(node, project));
+  const isGenerated = credentials === null && !isStored && isSshUrl(source.url);
+  const shown = shownKeys(node).get(source.url);
+  let needsKey = false;
+  if (isGenerated)
+    [credentials, deployKey] = shown ?? (await newDeployKey(runDir, operatorOf(node, project)));
   if (credentials !== null) source = { ...source, hasCredentials: true, deployKey };
   // This host may not have stored credentials. The deployment then reports what is wrong.
   if (!isStored || given.newHostKey) {
@@ -88,15 +155,20 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
     const { timers, signal } = context;
     const remote = new Remote({ source, credentials, runDir, timers, signal });
     await remote.head().catch((error: unknown) => {
-      if (!(needsKey || isStored) || remote.learnedHostKey === '') throw error;
+      if (!(isGenerated || isStored) || remote.learnedHostKey === '') throw error;
+      needsKey = isGenerated;
     });
+    needsKey ||= isGenerated && shown === undefined;
     if (remote.learnedHostKey !== '')
       context.progress(`trusting the host key ${remote.learnedHostKey}`);
     source = { ...source, hostKey: remote.learnedHostKey || source.hostKey };
   }
   const secrets = credentials === null ? {} : { [automationSecret('git', project)]: credentials };
+  if (site !== null)
+    await context.remote(node.self.host, callOf('project/grant', { project, domain: [site[0]] }));
   await setUpAutomation(context, operatorOf(node, project), project, secrets);
   await editDocument(context, editOf());
+  shownKeys(node).delete(source.url);
   const services = [...node.envView().services.values()].filter((one) => one.source === project);
   for (const privilege of newPrivileges({ services }, []))
     context.progress(
@@ -105,45 +177,4 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
   const row =
     needsKey || given.noWait ? gitRow(node, project) : await waitForOutcome(context, project);
   return { ...row, needsKey };
-}
-
-/** Flags that are not given keep their values. Credentials are kept only for the same URL. */
-function sourceOf(given: AddParams, known: GitSource | undefined): GitSource {
-  const url = given.url.trim();
-  const parsed = /^https?:\/\/[^\s?#]+$/.test(url) ? URL.parse(url) : null;
-  if (parsed?.username || parsed?.password)
-    throw invalid(
-      'the URL must not contain a user or password; put USER:TOKEN in a file, and pass --credentials-file',
-    );
-  if (parsed === null && !isSshUrl(url))
-    throw invalid(
-      'the URL must look like https://example.com/team/shop.git, git@example.com:team/shop.git or ssh://git@example.com:2222/shop.git',
-    );
-  const { hasCredentials = false, hostKey = '', deployKey = '' } = known?.url === url ? known : {};
-  return {
-    url,
-    branch: given.branch?.replace(/^refs\/heads\//, '') ?? known?.branch ?? 'main',
-    intervalMs: given.intervalMs ?? known?.intervalMs ?? 300_000,
-    paths: given.paths ?? known?.paths ?? ['.'],
-    envFiles: given.envFiles?.filter(Boolean) ?? known?.envFiles ?? [],
-    profiles: given.profiles ?? known?.profiles ?? [],
-    role: given.role ?? known?.role ?? null,
-    localImages: given.localImages || known?.localImages === true,
-    hasCredentials,
-    hostKey: given.newHostKey ? '' : hostKey,
-    deployKey,
-  };
-}
-
-function cleanCredentials(typed: string, url: string): string {
-  const text = typed.replaceAll(/[ \t]*(\r\n?|\n)/g, '\n').trim();
-  if (isSshUrl(url)) {
-    if (/^-----BEGIN [A-Z ]*PRIVATE KEY-----\n/.test(text)) return text;
-    throw invalid(
-      'an SSH URL needs a private key without a passphrase; leave the credentials out to generate one',
-    );
-  }
-  if (!/^[^\n]+$/.test(text))
-    throw invalid('the credentials for an HTTP URL must be one line: USER:TOKEN');
-  return text.includes(':') ? text : `oauth2:${text}`;
 }
