@@ -16,7 +16,7 @@ export type ProjectTab =
   | 'overview'
   | 'logs'
   | 'variables'
-  | 'versions'
+  | 'deployments'
   | 'data'
   | 'usage'
   | 'edit'
@@ -45,7 +45,19 @@ export interface PluginPage extends Page {
   readonly load: Loader<Partial<ProjectProps>>;
   /** Adds another way to log in. */
   readonly inLoginForm?: Loader<object>;
-  readonly inProject?: Partial<Record<ProjectTab, Loader<ProjectProps>>>;
+  /** `source` is the end of the current deployment's card, and says where the project comes from. */
+  readonly inProject?: Partial<Record<ProjectTab | 'source', Loader<ProjectProps>>>;
+  readonly inNewProject?: ProjectSource;
+}
+
+/** A choice of the form that creates a project. */
+export interface ProjectSource {
+  /** The value of `by` in the URL. */
+  readonly by: string;
+  readonly title: string;
+  readonly about: string;
+  readonly access?: 'operator' | 'admin';
+  readonly load: Loader<object>;
 }
 
 export function definePage(page: PluginPage): PluginPage {

@@ -6,5 +6,8 @@ export default definePage({
   group: 'Deployment',
   about: 'Copies of projects, rehearsals and previews',
   load: () => import('./ui/page.tsx'),
-  inProject: { data: () => import('./ui/project.tsx') },
+  inProject: {
+    deployments: () => import('./ui/rehearsals.tsx'),
+    data: () => import('./ui/project.tsx'),
+  },
 });

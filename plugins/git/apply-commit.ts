@@ -1,6 +1,7 @@
 /** Runs `trellis apply` on a checkout, in a child process whose token is limited to the project. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 import type { WireError } from '../../daemon/answers/wire.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { BadCommit } from './remote.ts';
@@ -92,7 +93,7 @@ function describeError({ code, message, details }: WireError, { localImages }: G
   if (code === 'USAGE')
     return `${String(details['reason'])} (\`trellis git add\` names the Compose file with --path)`;
   if (code !== 'BUILD_FAILED') return message;
-  const output = (details['output'] as readonly string[]).join('\n');
+  const output = stripVTControlCharacters((details['output'] as readonly string[]).join('\n'));
   const hint =
     !localImages &&
     /load metadata|source metadata|pull access denied|\/v2\//.test(output.slice(-400))

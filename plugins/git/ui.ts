@@ -6,8 +6,15 @@ export default definePage({
   group: 'Deployment',
   about: 'Deploy on every push',
   load: () => import('./ui/page.tsx'),
+  inNewProject: {
+    by: 'git',
+    title: 'Git repository',
+    about: 'Build and deploy every push',
+    access: 'admin',
+    load: () => import('./ui/new-project.tsx'),
+  },
   inProject: {
-    overview: () => import('./ui/project.tsx'),
+    source: () => import('./ui/project.tsx'),
     settings: () => import('./ui/page.tsx'),
   },
 });

@@ -24,8 +24,6 @@ export interface TemplateRow {
 export interface TemplateList {
   readonly catalogs: readonly (CatalogRow & { readonly problem: string | null })[];
   readonly templates: readonly TemplateRow[];
-  /** The projects that were made from templates. */
-  readonly uses: readonly { readonly project: string; readonly template: string }[];
   /** Set if the word was the name of a template. */
   readonly details?: TemplateDetails;
 }

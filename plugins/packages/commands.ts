@@ -107,4 +107,10 @@ export default section('desired state', {
     answer: typed<TemplateList>(),
     view: templateTable,
   }),
+  'project template-of': command({
+    summary: 'Name the template that a project was made from',
+    ...readOnlyAccess,
+    positionals: [{ name: 'PROJECT', param: 'project', max: 4_096 }],
+    answer: typed<{ readonly template: string | null }>(),
+  }),
 });

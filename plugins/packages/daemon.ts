@@ -45,6 +45,12 @@ export default definePlugin({
       if (!isTemplateName(word)) return list;
       return { ...list, details: await describeTemplate(context, word, project) };
     }),
+    handle(commands['project template-of'], (context, { project }) => {
+      const { templateOrigins, gitProjects } = nodeOf(context).envView();
+      return {
+        template: (!gitProjects?.has(project) && templateOrigins?.get(project)?.template) || null,
+      };
+    }),
   ],
   neededBlobs: (node) => [...(node.envView().catalogs?.values() ?? [])].map(({ blob }) => blob),
 });

@@ -6,4 +6,12 @@ export default definePage({
   group: 'Deployment',
   about: 'Ready-made databases and signed packages',
   load: () => import('./ui/page.tsx'),
+  inNewProject: {
+    by: 'template',
+    title: 'Template',
+    about: 'Install a known application',
+    access: 'operator',
+    load: () => import('./ui/templates.tsx'),
+  },
+  inProject: { source: () => import('./ui/project.tsx') },
 });

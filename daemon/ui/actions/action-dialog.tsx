@@ -3,11 +3,11 @@
  * can retry.
  */
 import { useSignal, type Signal } from '@preact/signals';
-import { useEffect, useRef } from 'preact/hooks';
+import { useEffect, useRef, useMemo } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Paragraphs, Problem } from '../parts/status.tsx';
+import { Paragraphs, Problem, Warnings } from '../parts/status.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
 import { executeAction, currentLabels, callAction } from './execute.ts';
 import {
@@ -22,7 +22,7 @@ import {
   waitingForm,
 } from './action.ts';
 import { cluster } from '../data/store.ts';
-import { Field, submitting } from '../parts/forms.tsx';
+import { Field, submitting, Check } from '../parts/forms.tsx';
 import { ActionButton, Button } from '../parts/buttons.tsx';
 import { useAbortable, useLifetime } from '../data/requests.ts';
 import { Diff } from '../parts/diff.tsx';
@@ -35,7 +35,12 @@ export function ActionDialog() {
 
 type Failure = Pick<ApiError, 'message'> & Partial<Pick<ApiError, 'code'>>;
 
-function Confirmation({ action }: { readonly action: Action }) {
+function Confirmation({ action: given }: { readonly action: Action }) {
+  const chosen = useSignal({});
+  const action = useMemo(
+    () => ({ ...given, params: { ...given.params, ...chosen.value } }) as Action,
+    [given, chosen.value],
+  );
   const problem = useSignal<Failure | null>(null);
   const words = useSignal<ActionLabels>({});
   const preview = usePreview(action, problem, words);
@@ -58,7 +63,7 @@ function Confirmation({ action }: { readonly action: Action }) {
       }
       actionNotice.value = { text: labeled.done, hash: outcome.done.hash ?? null };
       if (!lifetime.aborted) action.onDone?.(outcome.done as never);
-      if (current.value === action) current.value = null;
+      if (current.value === given) current.value = null;
     }, problem);
     progress.value = null;
     const failure = problem.peek();
@@ -70,7 +75,7 @@ function Confirmation({ action }: { readonly action: Action }) {
   const form = useRef<HTMLFormElement>(null);
   // Focus the confirmation field, or the main button so that Enter confirms the action.
   useEffect(() => {
-    if (isReady) form.current?.querySelector<HTMLElement>('input, [type=submit]')?.focus();
+    if (isReady) form.current?.querySelector<HTMLElement>('[type=text], [type=submit]')?.focus();
   }, [isReady]);
   const isTyped = action.typed === undefined || typed.value.trim() === action.typed;
   const known = cluster();
@@ -78,9 +83,11 @@ function Confirmation({ action }: { readonly action: Action }) {
   return (
     <Dialog title={labeled.title + place} isWide onClose={problem.value ? backToForm : close}>
       <form ref={form} onSubmit={submitting(make)}>
+        <Warnings texts={action.warnings} hasCode />
         <Paragraphs texts={action.about} hasCode />
-        <Diff of={preview.value?.diff} />
+        <Options action={action} chosen={chosen} />
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
+        <Diff of={preview.value?.diff} />
         {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
         <Problem text={problem.value?.message ?? null} />
         {action.typed !== undefined && (
@@ -99,6 +106,17 @@ function Confirmation({ action }: { readonly action: Action }) {
       </form>
     </Dialog>
   );
+}
+
+function Options({ action, chosen }: { readonly action: Action; readonly chosen: Signal<object> }) {
+  return Object.entries<string>(action.options ?? {}).map(([param, word]) => (
+    <Check
+      key={param}
+      word={word}
+      isOn={(action.params as Readonly<Record<string, unknown>>)[param] === true}
+      onChange={(isOn) => (chosen.value = { ...chosen.value, [param]: isOn })}
+    />
+  ));
 }
 
 function close(): void {
@@ -123,6 +141,7 @@ function usePreview(
   const preview = useSignal<ActionAnswer | null>(action.hasNoPlan === true ? {} : null);
   const load = async (signal: AbortSignal): Promise<void> => {
     if (action.hasNoPlan === true) return;
+    [preview.value, problem.value] = [null, null];
     const answer = await callAction(action, { dryRun: true }, { signal });
     // Fetch the dialog's title and button text after the plan, so that they are never older than it. If the rollout
     // changes in between, the host rejects the outdated plan.

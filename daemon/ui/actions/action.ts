@@ -29,6 +29,10 @@ interface ActionOn<Name extends Operation> {
   readonly params: Params<Name>;
   /** Explanations to show in the dialog in addition to the plan. */
   readonly about?: readonly string[];
+  /** What the action does to data. They are shown first. */
+  readonly warnings?: readonly string[];
+  /** Checkboxes for Boolean parameters. The plan is computed again when one changes. */
+  readonly options?: { readonly [Param in keyof Params<Name>]?: string };
   /** Warnings about side effects that the plan does not list, such as postponed service moves that will now start. */
   readonly effects?: readonly string[];
   /**

@@ -123,7 +123,10 @@ export function recentActivity(
   max: number,
 ): readonly MergedEntry[] {
   const rows: readonly ActivityEntry[] = [
-    ...events.map((event) => ({ ...event, what: 'event' as const, edit: null })),
+    // The edit of a deployment has its outcome.
+    ...events.flatMap((event) =>
+      event.kind === 'git.deployed' ? [] : { ...event, what: 'event' as const, edit: null },
+    ),
     ...edits.map((edit) => ({
       at: edit.at,
       what: 'edit' as const,

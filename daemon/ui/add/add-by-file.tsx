@@ -23,6 +23,8 @@ import {
   beside,
   variables,
   sourcesOf,
+  begin,
+  findNeeds,
 } from './new-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
 import { size } from '../parts/format.ts';
@@ -30,13 +32,24 @@ import { namesOf, currentRoles } from '../data/store.ts';
 import { Field, Check, submitting, Select } from '../parts/forms.tsx';
 import { fieldAsked } from './cli-flags.ts';
 import { Button } from '../parts/buttons.tsx';
+import { sleep, useLoaded } from '../data/requests.ts';
+import { VariableFields } from './variable-fields.tsx';
+import { DomainFields, domainForm } from './project-fields.tsx';
+import { type ProjectNeeds } from '../../answers/project-needs.ts';
 
+const typingPauseMs = 300;
 const example = 'services:\n  web:\n    image: nginx:1.29\n    ports: ["8080:80"]';
 
-export function AddByFile() {
+export default function AddByFile() {
   const plan = useMemo(() => new FilePlan(), []);
-  const { text, fileName } = fields();
+  const { text, fileName, project } = fields();
   const refusal = plan.refusal.value;
+  const load = async (signal: AbortSignal): Promise<ProjectNeeds | null> => {
+    await sleep(typingPauseMs, signal);
+    return signal.aborted ? null : await findNeeds();
+  };
+  const { data: needs } = useLoaded(load, [text.value, beside.value, project.value]);
+  const domain = domainForm(begin, needs?.services ?? []);
   return (
     <form
       class="add"
@@ -65,10 +78,17 @@ export function AddByFile() {
           <SourceChoice />
         )}
       </section>
+      {needs && <VariableFields needs={needs.variables} values={variables} />}
+      {needs && <DomainFields {...domain} />}
       <PlanPart
         plan={plan}
         of={fingerprint(fileNow())}
-        not={text.value.trim() === '' ? 'Choose or paste a file first' : missingSecrets(text.value)}
+        not={
+          text.value.trim() === ''
+            ? 'Choose or paste a file first'
+            : (missingSecrets(text.value) ?? domain.not)
+        }
+        site={domain.site}
         look={(more) => void previewFile(plan, more)}
         title={`Apply ${nameOf(fileName.value)}`}
         done={`Applied ${fileName.value || 'the file'}`}
@@ -146,13 +166,6 @@ function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
   return (
     <div ref={element} class="file">
       <Field label="Project" hint="Defaults to the project name in the file" text={project} />
-      <Field
-        label="Variables"
-        hint="NAME=value lines for ${NAME}, as in .env. They stay in this environment, and passwords become secrets"
-        rows={3}
-        isCode
-        text={variables}
-      />
       <details open={isNeeded.current}>
         <summary>Options: role, initial host, secrets</summary>
         <div class="fields below">

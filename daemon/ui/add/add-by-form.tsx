@@ -1,8 +1,6 @@
-/** The form that adds a service from an image. It shows the most common fields and collapses the rest. */
+/** The form that creates a project from an image. It shows the most common fields and collapses the rest. */
 import { useSignal, signal, type Signal } from '@preact/signals';
 import { useMemo, useRef } from 'preact/hooks';
-import { firstRole } from '../data/first-role.ts';
-import { currentRoles, store } from '../data/store.ts';
 import { Field, submitting } from '../parts/forms.tsx';
 import { FilePlan, type ApplyOptions, type PreparedFile } from './file-plan.ts';
 import {
@@ -13,24 +11,27 @@ import {
   type FieldErrors,
   type Form,
   type FormField,
+  containerPorts,
+  serviceKey,
 } from './form-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
 import { Problem } from '../parts/status.tsx';
-import { callApi } from '../data/api.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { isDockerRun } from './docker-run.ts';
 import { pastedForm, pastedVariables } from './pasted.ts';
 import { withoutSecrets } from './secrets.ts';
+import { DomainFields, domainForm, nameFault, RoleField, whyNoRole } from './project-fields.tsx';
 
 const begin = 'new service.';
 
 /** Warnings about pasted settings that the form has no field for. */
 const notes = signal<readonly string[]>([]);
 
-export function AddByForm() {
+export default function AddByForm() {
   const plan = useMemo(() => new FilePlan(), []);
   const isAsked = useSignal(false);
   const form = formNow();
+  const domain = domainForm(begin, [{ name: serviceKey, ports: containerPorts(form) }]);
   const showPlan = (more?: ApplyOptions): void => {
     // Show validation errors only after the user has submitted the form.
     isAsked.value = true;
@@ -50,16 +51,18 @@ export function AddByForm() {
         <Fields faults={isAsked.value ? fieldErrors(form, plan) : {}} />
       </section>
       <Notes notes={notes.value} />
+      <DomainFields {...domain} />
       <Problem text={generalErrors(plan)} />
       <PlanPart
         plan={plan}
         of={JSON.stringify(form)}
-        not={missingSecrets(`${form.env}\n${form.command}`)}
+        not={missingSecrets(`${form.env}\n${form.command}`) ?? whyNoRole(form.role) ?? domain.not}
+        site={domain.site}
         look={showPlan}
         title={`Add ${form.name}`}
         done={`Starting ${form.name}`}
         forget={forget}
-        leave={(answer) => openAppliedServices(answer, '')}
+        leave={(answer) => openAppliedServices(answer, form.name.trim())}
       />
       <YamlPreview form={form} />
     </form>
@@ -68,24 +71,21 @@ export function AddByForm() {
 
 const advanced = ['command', 'count', 'env', 'data', 'health', 'memory'] as const;
 
-const hints: Readonly<Record<FormField, string>> = {
-  name: 'Other services use this name to reach the service',
+const hints: Readonly<Record<Exclude<FormField, 'role'>, string>> = {
+  name: `Other projects reach the service as NAME-${serviceKey}`,
   image: 'You can also paste a complete docker run command',
-  role: 'The service runs on hosts that have this role',
   port: 'Use 80 for access from other services, or 8080:80 to also publish port 8080 on every host',
   command: 'Overrides the default command of the image',
   count: 'Total number of instances',
   env: 'One NAME=value per line, or paste from a Compose file. Secrets are not kept if you reload the page.',
-  data: 'Container paths to persist, one per line. The service then runs as a single instance and moves with its data.',
+  data: 'Container paths to persist, one per line. The data fails over with the service.',
   health: 'HTTP path that responds when the service is healthy',
   memory: 'Maximum memory per instance',
 };
-const noRolesHint = `No host has a role yet, so the role ${firstRole} will be created and assigned to all hosts`;
 
 function Fields({ faults }: { readonly faults: FieldErrors }) {
   const drafts = fields();
-  const roles = currentRoles();
-  const bind = (name: FormField) => ({
+  const bind = (name: keyof typeof hints) => ({
     text: drafts[name],
     hint: hints[name],
     fault: faults[name],
@@ -98,13 +98,7 @@ function Fields({ faults }: { readonly faults: FieldErrors }) {
     <>
       <Field label="Name" {...bind('name')} />
       <Field label="Image" {...bind('image')} placeholder="nginx:1.29" isCode />
-      <Field
-        label="Role"
-        {...bind('role')}
-        hint={roles.length === 0 ? noRolesHint : hints.role}
-        placeholder={roles[0] ?? firstRole}
-        choices={roles}
-      />
+      <RoleField role={drafts.role} />
       <Field label="Port" {...bind('port')} placeholder="8080:80" />
       <details class="wide" open={isUsed.current}>
         <summary>Advanced: command, environment, instances, volumes, health check</summary>
@@ -125,12 +119,8 @@ function YamlPreview({ form }: { readonly form: Form }) {
   if (Object.keys(validateForm(form)).length > 0) return null;
   return (
     <details class="muted">
-      <summary>Show as YAML</summary>
-      <pre class="log-text">{formToYaml(form, { mayMove: true })}</pre>
-      <p>
-        Save this as <code>{form.name}.yaml</code> and run{' '}
-        <code>trellis apply -f {form.name}.yaml</code> to create the same service.
-      </p>
+      <summary>Show as a Compose file</summary>
+      <pre class="log-text">{formToYaml(form)}</pre>
     </details>
   );
 }
@@ -178,8 +168,7 @@ function paste(text: string, at: string | undefined): boolean {
 
 function formNow(): Form {
   const drafts = fields();
-  const form = byField((name) => drafts[name].value);
-  return { ...form, role: form.role.trim() || (currentRoles()[0] ?? firstRole) };
+  return byField((name) => drafts[name].value);
 }
 
 function fieldErrors(form: Form, plan: FilePlan): FieldErrors {
@@ -197,37 +186,18 @@ function generalErrors(plan: FilePlan): string | null {
 }
 
 function localErrors(form: Form): FieldErrors {
-  const isTaken = store.services.row(form.name.trim()) !== undefined;
-  return {
-    ...(isTaken ? { name: 'A service with this name already exists' } : {}),
-    ...validateForm(form),
-  };
+  const name = nameFault(form.name.trim());
+  return { ...(name !== undefined && { name }), ...validateForm(form) };
 }
-
-const cannotMoveNote =
-  'The data stays on its initial host and cannot fail over, because no host can hold leases';
 
 async function prepareForm(form: Form): Promise<PreparedFile> {
-  const hasData = form.data.trim() !== '';
-  const mayMove = hasData && (await canMove(form));
-  return {
-    params: {
-      text: formToYaml(form, { mayMove }),
-      fileName: 'the form',
-      // Treat the service as if a CLI command had created it, so that the first file that defines it becomes its owner.
-      source: 'command',
-      ...(currentRoles().length === 0 ? { firstRole: form.role } : {}),
-    },
-    notes: hasData && !mayMove ? [cannotMoveNote] : [],
-  };
-}
-
-/**
- * Whether the service's data can move to another host. This requires a host with the service's role that supports
- * leases, which ensure that only one host uses the data at a time.
- */
-async function canMove({ name, role }: Form): Promise<boolean> {
-  const { hosts, roles } = await callApi('project/ground', { project: name.trim() });
-  const able = roles.length === 0 ? hosts : hosts.filter((host) => host.roles.includes(role));
-  return able.some(({ leaseFault }) => leaseFault === null);
+  const { prepareFile } = await import('./prepare-file.ts');
+  const choices = form.role === '' ? {} : { role: form.role };
+  return await prepareFile({
+    text: formToYaml(form),
+    fileName: 'the form',
+    beside: [],
+    source: '',
+    choices,
+  });
 }

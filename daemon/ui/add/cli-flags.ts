@@ -10,6 +10,10 @@ const fields: readonly (readonly [RegExp, string])[] = [
   [/`?--secret\b(?: NAME)?`?/g, '“Store as secrets”'],
   [/`--plain [^`]+`|--plain/g, '“Keep readable”'],
   [/`?--keep-secrets`?/g, '“Keep stored secrets”'],
+  [/`?--branch`?/g, '“Branch”'],
+  [/`?--path`?/g, '“Compose file”'],
+  [/`?--credentials-file`?/g, '“Credentials”'],
+  [/`?--privileged`?/g, '“Allow access to the host”'],
   [/`?--overwrite`?/g, '“Overwrite changes”'],
   [/`?--prune`?/g, '“Remove missing objects”'],
 ];

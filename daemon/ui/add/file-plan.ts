@@ -62,6 +62,8 @@ export interface ApplyError {
    * them.
    */
   readonly isStale: boolean;
+  /** Whether a template was refused only because it needs access to its host. */
+  readonly needsPrivileges: boolean;
 }
 
 export class FilePlan {
@@ -149,7 +151,12 @@ function toApplyError(error: unknown): ApplyError {
     code === 'FILE_INVALID' && details?.['isTaken'] !== true
       ? `${String(details?.['file'])} is not valid: ${String(details?.['reason'])}; nothing was changed`
       : (message ?? '');
-  return { text, errors, isStale: code === 'STALE' };
+  return {
+    text,
+    errors,
+    isStale: code === 'STALE',
+    needsPrivileges: details?.['needsPrivileges'] === true,
+  };
 }
 
 /** Returns the name that error messages use for a file. `fileName` is '' for pasted text. */

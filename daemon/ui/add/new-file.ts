@@ -12,8 +12,10 @@ import { splitMainFile, readFiles, type ChosenFiles } from './dropped.ts';
 import type { PreparedFile, FilePlan, ApplyOptions } from './file-plan.ts';
 import { withoutSecrets } from './secrets.ts';
 import { words } from './form-file.ts';
+import { type Variables } from '../../../crdt/compose/variables.ts';
+import { type ProjectNeeds } from '../../answers/project-needs.ts';
 
-const begin = 'new file.';
+export const begin = 'new file.';
 
 /**
  * The files uploaded along with the main file. They are never saved in drafts, because they can be large and may
@@ -26,8 +28,8 @@ export const beside = signal<readonly ExtraFile[]>([]);
  */
 let extraFileChanges = 0;
 beside.subscribe(() => void extraFileChanges++);
-/** Lines to add to `.env`. They may contain secrets, and so are not saved in drafts. */
-export const variables = signal('');
+/** Values to add to `.env`. They may be secrets, and so are not saved in drafts. */
+export const variables = signal<Variables>({});
 variables.subscribe(() => void extraFileChanges++);
 /** Warnings about parts of a `docker run` command that could not be converted. */
 export const notes = signal<readonly string[]>([]);
@@ -55,7 +57,7 @@ export function fields() {
 export function forget(): void {
   discard(begin);
   beside.value = [];
-  variables.value = '';
+  variables.value = {};
   notes.value = [];
 }
 
@@ -93,14 +95,15 @@ function choicesNow(): Choices {
 }
 
 function withVariables(files: readonly ExtraFile[]): readonly ExtraFile[] {
-  if (variables.value.trim() === '') return files;
+  const lines = Object.entries(variables.value).flatMap(([name, value]) =>
+    value === '' ? [] : `${name}="${value.replaceAll(/["\\$]/g, '\\$&')}"`,
+  );
+  if (lines.length === 0) return files;
   const chosen = files.find(({ path }) => path === '.env');
   const decoded = chosen === undefined ? { text: '' } : decodeFile(chosen.bytes);
   // The preview reports a file that cannot be decoded.
   if ('fault' in decoded) return files;
-  const bytes = new TextEncoder().encode(
-    [decoded.text, variables.value].filter(Boolean).join('\n'),
-  );
+  const bytes = new TextEncoder().encode([decoded.text, ...lines].filter(Boolean).join('\n'));
   return [...files.filter((file) => file !== chosen), { path: '.env', bytes }];
 }
 
@@ -113,6 +116,14 @@ export function fileNow(): UploadedFile {
     source: sourceNow(),
     choices: choicesNow(),
   };
+}
+
+/** Finds the variables and services of the Compose file, without the values that were typed. */
+export async function findNeeds(): Promise<ProjectNeeds | null> {
+  const { text, project } = fields();
+  if (!isComposeText(text.peek())) return null;
+  const { needsOf } = await import('./prepare-file.ts');
+  return await needsOf(text.peek(), beside.peek(), project.peek().trim());
 }
 
 /** Returns a fingerprint of the form's input, which changes whenever the user edits anything. */

@@ -19,7 +19,7 @@ export interface PastedForm {
  * automatically.
  */
 const needless = new Set(['restart', 'stdin_open', 'tty', 'init']);
-const elsewhere = 'is not supported by this form; use “From a file” instead';
+const elsewhere = 'is not supported by this form; use “Compose file” instead';
 
 /** Parses a `docker run` command or its flags into form fields. Returns null for any other text. */
 export function pastedForm(text: string): PastedForm | null {
@@ -34,7 +34,7 @@ export function pastedForm(text: string): PastedForm | null {
     return {
       fields: {},
       notes: [
-        `The pasted text defines ${read.runs.length} services; use “From a file” to add them`,
+        `The pasted text defines ${read.runs.length} services; use “Compose file” to add them`,
       ],
     };
   const { fields, notes } = formOf(run);

@@ -32,6 +32,7 @@ import { Button } from '../parts/buttons.tsx';
 import { useLifetime } from '../data/requests.ts';
 import { Table } from '../parts/page.tsx';
 import { composeProjectOf } from '../services/list-order.ts';
+import { addSite, type SiteChoice } from './project-fields.tsx';
 
 const changesShown = 200;
 const valueCharsMax = 80;
@@ -47,13 +48,16 @@ interface PlanPartProps {
   readonly title: string;
   /** The message to show on success. */
   readonly done: string;
+  /** The domain to add to the project after it is applied. */
+  readonly site?: SiteChoice | null;
   /** Discards the saved form input after the file has been applied. */
   readonly forget: () => void;
   /** Navigates to the next page after the file has been applied. Not called if the user has already left the form. */
   readonly leave: (answer: ApplyAnswer) => void;
 }
 
-export function PlanPart({ plan, of, not, look, title, done, forget, leave }: PlanPartProps) {
+export function PlanPart(props: PlanPartProps) {
+  const { plan, of, not, look, title, done, site, forget, leave } = props;
   const looked = plan.looked.value;
   const isCurrent = looked?.of === of;
   const progress = plan.progress.value;
@@ -64,6 +68,7 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
     if (answer !== null) {
       actionNotice.value = { text: done, hash: answer.hash };
       forget();
+      if (site) void addSite(sourceOf(looked?.brought), site);
       if (!lifetime.aborted) leave(answer);
     } else if (lifetime.aborted) {
       const changed = 'The cluster has changed since the plan was computed.';
@@ -87,7 +92,7 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
           Overwrite changes
         </Button>
       )}
-      {looked !== null && isCurrent && <PlanPreview looked={looked} look={look} />}
+      {looked !== null && isCurrent && <PlanPreview looked={looked} look={look} site={site} />}
       <div class="buttons">
         <span role="status">
           {progress ?? notNow ?? (isCurrent && isEmpty ? 'No changes to apply.' : '')}
@@ -102,7 +107,11 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
           Show plan
         </button>
         {looked !== null && isCurrent && !isEmpty && (
-          <Button class="main" disabled={progress !== null} onClick={() => void apply()}>
+          <Button
+            class="main"
+            disabled={progress !== null || not !== undefined}
+            onClick={() => void apply()}
+          >
             {applyLabel(looked.answer)}
           </Button>
         )}
@@ -114,9 +123,10 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
 interface PlanPreviewProps {
   readonly looked: Preview;
   readonly look: (more: ApplyOptions) => void;
+  readonly site?: SiteChoice | null | undefined;
 }
 
-function PlanPreview({ looked, look }: PlanPreviewProps) {
+function PlanPreview({ looked, look, site }: PlanPreviewProps) {
   const { answer, brought, isOther } = looked;
   const report = brought.report?.(answer);
   const shown = report === undefined ? answer : { ...briefNotes(answer), secrets: [] };
@@ -134,6 +144,9 @@ function PlanPreview({ looked, look }: PlanPreviewProps) {
       <Absent looked={looked} look={look} />
       {answer.plan !== null && (
         <Plan plan={report === undefined ? answer.plan : briefPlan(answer.plan)} />
+      )}
+      {site && (
+        <Paragraph text={`${site.domain} will lead to port ${site.port} of ${site.service}.`} />
       )}
       {report !== undefined && <ProjectReportPart report={report} />}
       {details.length > 0 && (

@@ -92,7 +92,7 @@ interface Polled<Data> extends Loaded<Data> {
 /** Calls an operation at a fixed interval, after each action, and whenever `because` changes. */
 export function usePolled<Name extends Operation, Given>(
   name: Name,
-  params: ExactParams<Name, Given>,
+  params: ExactParams<Name, Given> | null,
   intervalMs: number,
   because = '',
 ): Polled<Answer<Name>> {

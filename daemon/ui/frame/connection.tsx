@@ -46,10 +46,11 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
   if (ageMs !== null) return <Lost ageMs={ageMs} isOnWall={isOnWall} />;
   const isAlone = known.quorum.mode === 'none' || known.hosts === 1;
   const reachable = `${known.hostsSeen} of ${count(known.hosts, 'host')} reachable`;
+  const isComplete = known.hostsSeen === known.hosts;
   if (known.quorum.has || isAlone)
     return (
-      <div class="connection" role="status">
-        <StatusIcon tone={known.hostsSeen === known.hosts ? 'ok' : 'warn'} />
+      <div class={isComplete && !isOnWall ? 'connection calm' : 'connection'} role="status">
+        <StatusIcon tone={isComplete ? 'ok' : 'warn'} />
         <span>
           Connected to {known.host} · {reachable}
           {isAlone ? '' : ' · Quorum OK'}

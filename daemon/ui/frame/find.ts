@@ -25,9 +25,11 @@ export interface SearchResult {
 }
 
 const places: readonly SearchResult[] = [
-  offer('Add service', { path: ['services', 'new'] }),
   offer('Invite host', { path: ['hosts', 'invite'] }),
-  offer('New project', { path: ['services', 'new'], query: { by: 'file' } }),
+  {
+    ...offer('New project', { path: ['services', 'new'] }),
+    also: ['add service', 'template', 'git'],
+  },
   page(
     'Preferences',
     { path: ['me'], query: { to: 'look' } },

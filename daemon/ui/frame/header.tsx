@@ -1,4 +1,4 @@
-/** The page header, with the cluster name, the search button and the logged-in operator. */
+/** The page header, with the product's and the cluster's names, the search button and the logged-in operator. */
 import search from 'icon:search';
 import user from 'icon:user';
 import { session } from '../data/session.ts';
@@ -10,13 +10,16 @@ import { otherEnvironments } from './environments.ts';
 import { isOpen } from './palette.tsx';
 import { selectedEnv, selectEnv } from '../data/environment.ts';
 import { Button } from '../parts/buttons.tsx';
+import { Mark } from './mark.tsx';
 
 export function Header() {
   const known = cluster();
   return (
     <header>
       <a class="brand" href={at([])}>
-        {known === undefined ? 'Trellis' : `${known.name} / ${known.env}`}
+        <Mark />
+        <b>Trellis</b>
+        {known && <span>{`${known.name} / ${known.env}`}</span>}
       </a>
       <Environments />
       <Button class="find" aria-label="Search… Ctrl K" onClick={() => (isOpen.value = true)}>

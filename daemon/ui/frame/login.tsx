@@ -14,6 +14,7 @@ import { bound, submitting, Field } from '../parts/forms.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { pluginPages } from '../../../plugins/generated/ui.ts';
 import { useRequest } from '../data/requests.ts';
+import { Mark } from './mark.tsx';
 
 const otherLogins = pluginPages.flatMap(({ inLoginForm }) =>
   inLoginForm ? lazy(inLoginForm) : [],
@@ -57,6 +58,10 @@ export function Login() {
   return (
     <Around>
       <form class="card" onSubmit={submitting(submit)} aria-labelledby="login">
+        <p class="brand">
+          <Mark />
+          <b>Trellis</b>
+        </p>
         <h1 id="login">{hasEnded.value ? 'Session ended' : `Log in to ${location.hostname}`}</h1>
         {hasEnded.value && <p>Log in again to continue. Your unsaved input has been kept.</p>}
         <Problem text={problem.value ?? loginCodeError.value} />

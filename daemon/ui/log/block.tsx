@@ -21,6 +21,8 @@ export interface LogViewState extends LogChoice {
   readonly instances: readonly string[];
   /** Whether the log combines several instances, in which case each line shows its instance name. */
   readonly isMany: boolean;
+  /** Set for a log whose lines have no times, and so no links. */
+  readonly isPlain?: true;
   /** The row that is hovered or focused. */
   readonly active: Signal<LogRow | null>;
   /** The exact timestamp of the line that the URL links to, or null. */
@@ -66,7 +68,7 @@ export function LogBlock({ block, look, dayBefore, isLast }: BlockProps) {
         style={{ containIntrinsicHeight: `auto ${rows.length * lineHeight}px` }}
       >
         {rows.map((row, i) => {
-          const isNewDay = dayOf(row.at) !== day;
+          const isNewDay = dayOf(row.at) !== day && !look.isPlain;
           day = dayOf(row.at);
           const state = `${row === selected ? ' selected' : ''}${row === current ? ' current' : ''}`;
           return [
@@ -83,7 +85,7 @@ export function LogBlock({ block, look, dayBefore, isLast }: BlockProps) {
               tabIndex={row === active || (isLast && i === rows.length - 1) ? 0 : -1}
             >
               <Line row={row} isMany={isMany} find={found.has(row) ? find : ''} />
-              {row === active && <LineActions row={row} look={look} />}
+              {row === active && !look.isPlain && <LineActions row={row} look={look} />}
             </div>,
           ];
         })}

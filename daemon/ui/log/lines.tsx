@@ -33,7 +33,11 @@ export function LogLines({ look }: { readonly look: LogViewState }) {
     onScroll();
   }, [current.value]);
   const point = (event: Event): void => void (active.value = rowAt(event.target, feed));
-  const classes = ['log-lines', isWrapped.value && 'wrapped', !areTimesShown.value && 'timeless'];
+  const classes = [
+    'log-lines',
+    isWrapped.value && 'wrapped',
+    (look.isPlain ?? !areTimesShown.value) && 'timeless',
+  ];
   return (
     <div class="log-frame">
       <div
@@ -53,7 +57,7 @@ export function LogLines({ look }: { readonly look: LogViewState }) {
           {feed.state.value !== 'opening' &&
             blocks.length === 0 &&
             feed.missing.value.length === 0 && <p class="muted">No log output yet.</p>}
-          {blocks.length > 0 && (
+          {blocks.length > 0 && (!look.isPlain || feed.hasOlder.value) && (
             <p class="muted">
               {feed.hasOlder.value ? 'Loading older lines…' : 'No older lines are available.'}
             </p>
@@ -134,9 +138,7 @@ function copyLines(event: ClipboardEvent): void {
 }
 
 function lineText(line: Element): string {
-  const parts = areTimesShown.peek()
-    ? 'time, .log-from, .log-said, .log-ended'
-    : '.log-from, .log-said, .log-ended';
+  const parts = `${line.closest('.timeless') === null ? 'time, ' : ''}.log-from, .log-said, .log-ended`;
   return [...line.querySelectorAll(parts)].map((part) => part.textContent).join(' ');
 }
 

@@ -12,7 +12,7 @@ import { sleep } from '../data/requests.ts';
 
 const isConnected = computed(() => streamError.value === null);
 
-const inBrowser: Omit<FeedOptions, 'source'> = {
+export const inBrowser: Omit<FeedOptions, 'source'> = {
   onDraw: (draw) => void requestAnimationFrame(draw),
   wait: sleep,
   nowMs: () => nowMs.peek(),

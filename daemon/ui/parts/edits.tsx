@@ -5,7 +5,7 @@
 import { count } from '../../../crdt/listed.ts';
 import type { HistoryRow } from '../../answers/history.ts';
 import { Undo } from '../actions/undo.tsx';
-import { useAnswer, type Answered } from '../data/requests.ts';
+import { useAnswer } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';
 import { Clock } from './age.tsx';
 import { formatChanges } from './format-changes.ts';
@@ -22,13 +22,9 @@ interface EditsProps {
   readonly max?: number;
 }
 
-export function useEdits(max: number, object?: string): Answered<readonly HistoryRow[]> {
-  const asked = { values: true, max, ...(object === undefined ? {} : { object }) };
-  return useAnswer('history/ls', asked, cluster()?.newestEdit ?? null);
-}
-
 export function Edits({ object, max = editsShown }: EditsProps) {
-  const { answer: rows, problem } = useEdits(max, object);
+  const asked = { values: true, max, ...(object === undefined ? {} : { object }) };
+  const { answer: rows, problem } = useAnswer('history/ls', asked, cluster()?.newestEdit ?? null);
   if (problem.value !== null) return <Problem text={problem.value} />;
   if (rows.value === null) return <p class="muted">Loading…</p>;
   return (
@@ -38,7 +34,7 @@ export function Edits({ object, max = editsShown }: EditsProps) {
   );
 }
 
-export function editCells(row: HistoryRow) {
+function editCells(row: HistoryRow) {
   return {
     Time: <Clock of={row.at} />,
     Source: <b>{row.operator}</b>,

@@ -9,7 +9,7 @@ import {
   notifyFailure,
 } from '../actions/action.ts';
 import { Dialog, type DialogProps } from './dialog.tsx';
-import type { ComponentChildren } from 'preact';
+import { type ComponentChildren, type TargetedKeyboardEvent } from 'preact';
 import { closeDialog, openDialog } from './open-dialog.ts';
 import { useRequest, useLifetime } from '../data/requests.ts';
 import { Problem } from './status.tsx';
@@ -250,4 +250,11 @@ export function showOnce(title: string, about: string, text: string): void {
       <CopyButton text={text} />
     </Dialog>
   );
+}
+
+/** Values can have several lines, but Enter must not add an invisible line break to one. Shift+Enter does. */
+export function submitOnEnter(event: TargetedKeyboardEvent<HTMLTextAreaElement>): void {
+  if (event.key !== 'Enter' || event.shiftKey) return;
+  event.preventDefault();
+  event.currentTarget.form?.querySelector<HTMLElement>('[type=submit]')?.click();
 }

@@ -2,6 +2,7 @@
 import { at, route } from '../route.ts';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
+import { hasPermission, ownProjects } from '../data/permissions.ts';
 
 export function ServiceLinks({ names }: { readonly names: readonly string[] }) {
   return names.map((name, i) => (
@@ -32,10 +33,17 @@ export function NameLink(props: { readonly href: string; readonly children: stri
   return <a class="name" {...props} />;
 }
 
-export function ExternalLink({ href }: { readonly href: string }) {
+export function ExternalLink({
+  href,
+  isShort,
+}: {
+  readonly href: string;
+  readonly isShort?: true;
+}) {
+  const text = href.replace(/\/$/, '');
   return (
     <a href={href} target="_blank" rel="noreferrer">
-      {href.replace(/\/$/, '')}
+      {isShort ? text.replace(/^https?:\/\//, '') : text}
     </a>
   );
 }
@@ -48,13 +56,28 @@ interface TabsProps {
 }
 
 export function Tabs({ label, links, current }: TabsProps) {
+  const row = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    const { offsetLeft = 0 } = row.current?.querySelector<HTMLElement>('[aria-current]') ?? {};
+    row.current?.scrollTo({ left: offsetLeft - row.current.clientWidth / 3 });
+  }, [current]);
   return (
-    <div class="tabs" role="navigation" aria-label={label}>
+    <div ref={row} class="tabs" role="navigation" aria-label={label}>
       {links.map(([href, title]) => (
         <a key={href} href={href} aria-current={href === current ? 'page' : undefined}>
           {title}
         </a>
       ))}
     </div>
+  );
+}
+
+/** Renders nothing for an operator who cannot create a project. */
+export function NewProjectLink() {
+  if (!hasPermission('operator') && ownProjects().length === 0) return null;
+  return (
+    <a class="button main" href={at(['services', 'new'])}>
+      New project
+    </a>
   );
 }

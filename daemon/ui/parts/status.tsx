@@ -104,13 +104,19 @@ interface ReasonProps {
  */
 export function Reason({ text, todo = null }: ReasonProps) {
   const hasTodo = todo !== null && todo !== '';
-  const message = <MessageText text={capitalizeMessage(text)} />;
-  if (!hasTodo && text.length <= shortCharsMax) return message;
+  const [first = '', output] = text.split(/:?\n(.*)/s);
+  const message = <MessageText text={capitalizeMessage(first)} />;
+  if (!hasTodo && !output && text.length <= shortCharsMax) return message;
   return (
     <details class="reason">
       <summary>
         <span>{message}</span>
       </summary>
+      {output && (
+        <pre class="line" tabIndex={0}>
+          {output}
+        </pre>
+      )}
       {hasTodo && (
         <p class="muted">
           <b>Next step:</b> <MessageText text={todo} />

@@ -1,19 +1,43 @@
-/** The first tab of a project: its problems, its services, and whether it survives the loss of a host. */
-import { hostsOf, type Summary } from './summary.tsx';
-import { serviceColumns, ServiceRow } from '../services/service-group.tsx';
+/** The first tab of a project: its latest deployment, its failover, its problems and its services. */
+import type { ComponentChildren } from 'preact';
+import { isInProgress, type DeploymentRow } from '../../answers/deployment.ts';
+import { ButtonLink } from '../parts/links.tsx';
 import { Card, DataTable } from '../parts/page.tsx';
+import { serviceColumns, ServiceRow } from '../services/service-group.tsx';
 import { findingColumns, FindingRow } from '../views/finding-row.tsx';
-import { usePolled } from '../data/requests.ts';
-import { cluster } from '../data/store.ts';
-import { listed } from '../../../crdt/listed.ts';
-import { toObstacles, type Protection } from '../../answers/protection.ts';
-import { Problem, Badge, Paragraphs } from '../parts/status.tsx';
+import { DeploymentButtons } from './deployment-actions.tsx';
+import { DeploymentCard } from './deployment-card.tsx';
+import { DeploymentLog } from './deployment-log.tsx';
+import { deploymentUrl } from './deployment-parts.tsx';
+import { Placement } from './placement.tsx';
+import type { Summary } from './summary.tsx';
 
-export function ProjectOverview(summary: Summary) {
-  const { findings, services } = summary;
-  const hosts = hostsOf(summary);
+interface OverviewProps extends Summary {
+  readonly deployments: readonly DeploymentRow[];
+  /** Says where the project comes from, with the button that deploys it again. */
+  readonly source: ComponentChildren;
+}
+
+/** The card of the deployment shows these, with buttons instead of commands. */
+const ofDeployments = /^(git-|deployment-held)/;
+
+export function ProjectOverview({ row, services, deployments, source, ...summary }: OverviewProps) {
+  const findings = summary.findings.filter(({ kind }) => !ofDeployments.test(kind));
+  const [latest] = deployments;
   return (
     <>
+      <div class="project-top">
+        {latest ? (
+          <Latest row={latest} rows={deployments}>
+            {source}
+          </Latest>
+        ) : (
+          <section class="card deployment" aria-label="Source">
+            {source}
+          </section>
+        )}
+        {row && <Placement {...row} />}
+      </div>
       {findings.length > 0 && (
         <Card title="Needs attention">
           <DataTable label="Findings" columns={findingColumns} class="findings in-full">
@@ -23,56 +47,39 @@ export function ProjectOverview(summary: Summary) {
           </DataTable>
         </Card>
       )}
-      <Card title="Services" beside={<span class="muted">{hosts && `On ${hosts}`}</span>}>
-        <DataTable label="Services" columns={serviceColumns} class="services">
-          {services.map(({ name }) => (
-            <ServiceRow key={name} name={name} isApart={false} />
-          ))}
-        </DataTable>
-      </Card>
+      {services.length > 0 && (
+        <Card title="Services">
+          <DataTable label="Services" columns={serviceColumns} class="services">
+            {services.map(({ name }) => (
+              <ServiceRow key={name} name={name} isApart={false} />
+            ))}
+          </DataTable>
+        </Card>
+      )}
     </>
   );
 }
 
-const verdicts = {
-  protected: { tone: 'ok', label: 'Protected' },
-  preparing: { tone: 'busy', label: 'Preparing' },
-  unprotected: { tone: 'warn', label: 'Not protected' },
-} as const;
-
-const lessProtected = { tone: 'warn', label: 'Less protected' } as const;
-
-export function ProtectionBadge({ protection }: { readonly protection: Protection | undefined }) {
-  if (protection === undefined) return null;
-  const isLimited = protection.state === 'protected' && protection.limits !== undefined;
-  return <Badge {...(isLimited ? lessProtected : verdicts[protection.state])} />;
+interface LatestProps {
+  readonly row: DeploymentRow;
+  readonly rows: readonly DeploymentRow[];
+  readonly children: ComponentChildren;
 }
 
-export function Failover({ name, findings }: Summary) {
-  const { data, problem } = usePolled(
-    'project/show',
-    { project: name },
-    5_000,
-    `${cluster()?.hostsSeen} ${findings.length}`,
+function Latest({ row, rows, children }: LatestProps) {
+  const buttons = (
+    <>
+      <ButtonLink href={deploymentUrl(row.project, row.number)}>Log and changes</ButtonLink>
+      <DeploymentButtons row={row} rows={rows} />
+    </>
   );
-  if (problem !== null || !data?.protection) return <Problem text={problem} />;
-  const { protection, obstacles } = data;
-  const { state, standbys } = protection;
   return (
-    <Card title="Failover" class="about" beside={<ProtectionBadge protection={protection} />}>
-      <Paragraphs
-        texts={[...(obstacles ?? []), ...toObstacles(protection.limits ?? [])].map(
-          ({ message, remedy }) => `${message} ${remedy}`,
-        )}
-        hasCode
-      />
-      {state === 'protected' && (
-        <p class="muted">
-          Survives the loss of a host{protection.survivesSite === true && ' or a site'}
-          {standbys.length > 0 && `, with a standby on ${listed(standbys)}`}. The latest writes, and
-          files outside volumes, can be lost.
-        </p>
-      )}
-    </Card>
+    <DeploymentCard
+      label={row.isCurrent ? 'Current deployment' : 'Latest deployment'}
+      {...{ row, rows, buttons }}
+    >
+      {(isInProgress(row) || row.error !== null) && <DeploymentLog row={row} isCompact />}
+      {children}
+    </DeploymentCard>
   );
 }

@@ -1,82 +1,135 @@
 /** The page of one project. Plugins add their own sections to its tabs. */
 import { pluginPages } from '../../../plugins/generated/ui.ts';
 import { Address, ProjectBadge, summaryOf, useSites, type Summary } from './summary.tsx';
-import { Failover, ProjectOverview } from './overview.tsx';
+import { ProjectOverview } from './overview.tsx';
 import type { ProjectTab, Loader, ProjectProps } from '../plugin-page.ts';
 import { lazy } from '../parts/lazy.tsx';
 import { composeProjectOf, projectName } from '../services/list-order.ts';
 import { hasPermission, missingPermission, ownProjects } from '../data/permissions.ts';
 import { route, at } from '../route.ts';
-import { PageHead, Empty } from '../parts/page.tsx';
+import { Empty } from '../parts/page.tsx';
 import { ProjectMenu } from '../services/service-group.tsx';
 import { Tabs } from '../parts/links.tsx';
 import { useMemo } from 'preact/hooks';
 import { useInstancesOf } from '../data/live.ts';
 import { UsageGraphs } from '../parts/load.tsx';
-import { Warning } from '../parts/status.tsx';
+import { Problem, Warning } from '../parts/status.tsx';
 import { LogSection } from '../views/service-log.tsx';
+import { usePolled } from '../data/requests.ts';
+import { cluster } from '../data/store.ts';
+import { useDeployments } from './deployment-card.tsx';
+import { DeploymentList, DeploymentPage } from './deployments.tsx';
 
 const titles: Readonly<Record<ProjectTab, string>> = {
   overview: 'Summary',
+  deployments: 'Deployments',
   logs: 'Logs',
   variables: 'Variables',
-  versions: 'Versions',
   data: 'Data and backups',
   usage: 'Usage',
   edit: 'Compose file',
-  settings: 'Automation',
+  settings: 'Settings',
 };
 
+/** The tabs that help before a project's first successful deployment. */
+const withoutServices: readonly string[] = ['overview', 'deployments', 'variables', 'settings'];
+
+const Versions = lazy(() => import('./versions.tsx'));
+
 const sections = [
-  {
-    variables: () => import('./variables.tsx'),
-    versions: () => import('./versions.tsx'),
-    edit: () => import('./compose-file.tsx'),
-  },
+  { variables: () => import('./variables.tsx'), edit: () => import('./compose-file.tsx') },
   ...pluginPages.map(({ inProject = {} }) => inProject),
 ].flatMap((loaders) =>
   Object.entries<Loader<ProjectProps>>(loaders).map(([tab, load]) => ({ tab, View: lazy(load) })),
 );
 
+function sectionsOf(tab: string, project: string) {
+  return sections.map(({ tab: own, View }, i) => own === tab && <View key={i} project={project} />);
+}
+
 export function ProjectPage({ project }: ProjectProps) {
-  const summary = summaryOf(project, useSites());
+  const { data, problem } = usePolled(
+    'project/ls',
+    { all: true },
+    3_000,
+    cluster()?.newestEdit ?? '',
+  );
+  const summary = {
+    ...summaryOf(project, useSites()),
+    row: data?.find(({ name }) => name === project),
+  };
   const isDeployed = summary.services.length > 0;
+  const isKnown = isDeployed || summary.row !== undefined;
   const mayEdit =
     summary.services.some((one) => composeProjectOf(one) !== null) &&
     missingPermission('operator') === undefined;
-  const tabs = Object.entries(titles).filter(([id]) => id !== 'edit' || mayEdit);
-  const tab = tabs.find(([id]) => id === route.value.path[2])?.[0] ?? 'overview';
+  const tabs = Object.entries(titles).filter(([id]) =>
+    isDeployed ? id !== 'edit' || mayEdit : withoutServices.includes(id),
+  );
+  const wanted = route.value.path[2]?.replace('versions', 'deployments');
+  const tab = tabs.find(([id]) => id === wanted)?.[0] ?? 'overview';
   const urlOf = (id: string): string =>
     at(['projects', project, ...(id === 'overview' ? [] : [id])]);
   return (
     <>
-      <PageHead under="Projects" title={projectName(project)}>
+      <div class="over-list project-head">
+        <h1>
+          <a href={at(['projects'])}>Projects</a> / {projectName(project)}
+        </h1>
         <ProjectBadge {...summary} />
         <Address {...summary} />
-        <div>{isDeployed && <ProjectMenu source={project} word="Actions" />}</div>
-      </PageHead>
-      {isDeployed ? (
+        {isDeployed && <ProjectMenu source={project} word="Actions" />}
+      </div>
+      <Problem text={problem} />
+      {isKnown ? (
         <>
           <Tabs
             label="Project"
             links={tabs.map(([id, title]) => [urlOf(id), title])}
             current={urlOf(tab)}
           />
-          {['variables', 'versions', 'edit'].includes(tab) && <FailedVersions {...summary} />}
-          {tab === 'overview' && <ProjectOverview {...summary} />}
-          {(tab === 'logs' || tab === 'usage') && <OfService tab={tab} {...summary} />}
-          {sections.map(
-            ({ tab: own, View }, i) => own === tab && <View key={i} project={project} />,
-          )}
-          {tab === 'overview' && <Failover {...summary} />}
+          <Tab tab={tab} {...summary} />
         </>
+      ) : data === null ? (
+        problem === null && <p class="muted">Loading…</p>
       ) : !hasPermission('viewer') && !ownProjects().includes(project) ? (
         <Empty title="You have no access to this project">Ask an admin for permission.</Empty>
       ) : (
         <Empty title="This project has no services">
-          To deploy it, <a href={at(['services', 'new'], { by: 'file' })}>add its Compose file</a>.
+          To deploy it, <a href={at(['services', 'new'])}>create a project</a> with this name.
         </Empty>
       )}
+    </>
+  );
+}
+
+function Tab({ tab, ...summary }: Summary & { readonly tab: string }) {
+  const { name, row, services } = summary;
+  const hasDeployments = row?.deployment !== undefined && ['overview', 'deployments'].includes(tab);
+  const { data, problem } = useDeployments(name, hasDeployments);
+  const [rows, number] = [data ?? [], route.value.path[3]];
+  const isLoading = row === undefined || (hasDeployments && data === null);
+  if (tab === 'logs' || tab === 'usage') return <OfService tab={tab} {...summary} />;
+  if (isLoading && ['overview', 'deployments'].includes(tab))
+    return problem === null ? <p class="muted">Loading…</p> : <Problem text={problem} />;
+  if (tab === 'deployments' && number !== undefined)
+    return <DeploymentPage rows={rows} number={number} />;
+  return (
+    <>
+      <Problem text={problem} />
+      {['variables', 'deployments', 'edit'].includes(tab) && <FailedVersions {...summary} />}
+      {tab === 'overview' && (
+        <ProjectOverview {...summary} deployments={rows} source={sectionsOf('source', name)} />
+      )}
+      {tab === 'deployments' && <DeploymentList rows={rows} />}
+      {tab === 'deployments' &&
+        rows.length === 0 &&
+        (services.length > 0 ? (
+          <Versions project={name} />
+        ) : (
+          <p class="muted">No deployments yet.</p>
+        ))}
+      {(services.length > 0 || tab !== 'overview') && sectionsOf(tab, name)}
     </>
   );
 }

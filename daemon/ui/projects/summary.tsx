@@ -3,12 +3,16 @@ import type { Answer } from '../data/api.ts';
 import { type Loaded, usePolled } from '../data/requests.ts';
 import type { LiveService } from '../../answers/live.ts';
 import type { Finding } from '../../answers/finding.ts';
-import { store } from '../data/store.ts';
+import { store, cluster } from '../data/store.ts';
 import { Badge } from '../parts/status.tsx';
 import { projectState } from '../../answers/health-classes.ts';
 import { statusLabel } from '../parts/tone.ts';
 import { ExternalLink } from '../parts/links.tsx';
 import { firstOf } from '../../../crdt/listed.ts';
+import { type ProjectRow } from '../../answers/project.ts';
+import { type Protection } from '../../answers/protection.ts';
+import { projectOf } from '../services/list-order.ts';
+import { ownProjects } from '../data/permissions.ts';
 
 type Sites = Answer<'site/ls'>;
 
@@ -18,6 +22,7 @@ export interface Summary {
   /** Null while they are unknown. */
   readonly sites: Sites | null;
   readonly findings: readonly Finding[];
+  readonly row?: ProjectRow | undefined;
 }
 
 export function useSites(): Loaded<Sites> {
@@ -41,8 +46,33 @@ export function isStorageOf(
   );
 }
 
-export function summaryOf(name: string, { data, problem }: Loaded<Sites>): Summary {
-  const services = servicesIn(name);
+/** Lists the projects by name. Their protection and deployments are filled in when they have loaded. */
+export function useProjects(): Loaded<readonly ProjectRow[]> & {
+  readonly all: readonly Summary[];
+} {
+  const sites = useSites();
+  const { data, problem } = usePolled(
+    'project/ls',
+    { all: true },
+    3_000,
+    cluster()?.newestEdit ?? '',
+  );
+  const rows = new Map(data?.map((row) => [row.name, row]));
+  const services = Map.groupBy(store.services.all(), projectOf);
+  const waiting = data?.flatMap((row) => (row.services.length === 0 ? row.name : [])) ?? [];
+  const names = new Set([...services.keys(), ...waiting, ...ownProjects()]);
+  const all = [...names]
+    .filter(Boolean)
+    .toSorted()
+    .map((name) => ({ ...summaryOf(name, sites, services.get(name) ?? []), row: rows.get(name) }));
+  return { all, data, problem: problem ?? sites.problem };
+}
+
+export function summaryOf(
+  name: string,
+  { data, problem }: Loaded<Sites>,
+  services = servicesIn(name),
+): Summary {
   const sites = (data ?? []).filter(({ service }) => services.some((one) => one.name === service));
   const own = new Set([
     `project ${name}`,
@@ -74,7 +104,7 @@ export function ProjectBadge({ services, sites, findings }: Summary) {
 
 export function Address({ sites }: Summary) {
   const url = sites?.find((site) => site.url !== null)?.url;
-  return url ? <ExternalLink href={url} /> : null;
+  return url ? <ExternalLink href={url} isShort /> : null;
 }
 
 export function hostsOf({ services }: Summary): string {
@@ -82,4 +112,18 @@ export function hostsOf({ services }: Summary): string {
     marks.filter(({ condition }) => condition !== 'standby'),
   );
   return firstOf([...new Set(running.flatMap(({ host }) => host ?? []))].toSorted());
+}
+
+const verdicts = {
+  protected: { tone: 'ok', label: 'Protected' },
+  preparing: { tone: 'busy', label: 'Preparing' },
+  unprotected: { tone: 'warn', label: 'Not protected' },
+} as const;
+
+const lessProtected = { tone: 'warn', label: 'Less protected' } as const;
+
+export function ProtectionBadge({ protection }: { readonly protection: Protection | undefined }) {
+  if (protection === undefined) return null;
+  const isLimited = protection.state === 'protected' && protection.limits !== undefined;
+  return <Badge {...(isLimited ? lessProtected : verdicts[protection.state])} />;
 }

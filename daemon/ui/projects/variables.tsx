@@ -1,6 +1,5 @@
 /** A form for the variables of all services of a project. It sends only what was changed, as one edit. */
 import type { Answer } from '../data/api.ts';
-import type { TargetedKeyboardEvent } from 'preact';
 import { focus } from '../parts/view-focus.ts';
 import { servicesIn } from './summary.tsx';
 import { hasPassword, isSecretName } from '../../../crdt/compose/secrets/guess.ts';
@@ -12,7 +11,7 @@ import { draft } from '../data/drafts.ts';
 import { PageHead, Card } from '../parts/page.tsx';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { confirmAction, type Action } from '../actions/action.ts';
-import { submitting, Select } from '../parts/forms.tsx';
+import { submitting, Select, submitOnEnter } from '../parts/forms.tsx';
 import { Problem } from '../parts/status.tsx';
 import { OperatorButton, Button } from '../parts/buttons.tsx';
 import { count } from '../../../crdt/listed.ts';
@@ -239,11 +238,4 @@ function VariableRow({ entry, old, onChange }: VariableRowProps) {
       </Button>
     </fieldset>
   );
-}
-
-/** Values can have several lines, but Enter must not add an invisible line break to one. Shift+Enter does. */
-function submitOnEnter(event: TargetedKeyboardEvent<HTMLTextAreaElement>): void {
-  if (event.key !== 'Enter' || event.shiftKey) return;
-  event.preventDefault();
-  event.currentTarget.form?.querySelector<HTMLElement>('[type=submit]')?.click();
 }

@@ -1,4 +1,4 @@
-/** A project's versions, with the difference that each one made and a rollback to it. */
+/** The versions of a project that has no recorded deployments, with the difference that each one made and a rollback to it. */
 import { useSignal } from '@preact/signals';
 import type { Action } from '../actions/action.ts';
 import { useAnswer, usePolled } from '../data/requests.ts';

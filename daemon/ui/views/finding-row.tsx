@@ -91,6 +91,7 @@ function linkFor(finding: Finding): { readonly word: string; readonly address: s
   if (first?.kind === 'secret')
     return { word: 'View', address: at(['secrets'], { find: first.name }) };
   if (first?.kind === 'site') return { word: 'View', address: at(['sites'], { site: first.name }) };
+  if (first?.kind === 'project') return { word: 'View', address: at(['projects', first.name]) };
   if (first?.kind === 'check') return { word: 'View', address: at(['checks']) };
   if (first?.kind === 'host') return { word: 'View', address: at(['hosts', first.name]) };
   return first?.kind === 'service' ? { word: 'View', address: at(['services', first.name]) } : null;

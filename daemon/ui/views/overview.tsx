@@ -1,17 +1,16 @@
 /**
- * The overview: a cluster summary, the problems that need attention, the resource usage of the hosts, and recent
- * activity.
+ * The overview: the projects, the problems that need attention, a cluster summary, the resource usage of the hosts, and
+ * recent activity.
  */
 import { useSignal } from '@preact/signals';
 import type { Finding } from '../../answers/finding.ts';
-import { keyOf, type ActivityEntry } from '../activity/entry.ts';
-import { recentActivity } from '../activity/minutes.ts';
-import { cluster, store } from '../data/store.ts';
+import { keyOf } from '../activity/entry.ts';
+import { recentActivity, type MergedEntry } from '../activity/minutes.ts';
+import { cluster, openFindings, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
-import { Card, DataTable, Table } from '../parts/page.tsx';
-import { editCells, useEdits } from '../parts/edits.tsx';
+import { Card, DataTable } from '../parts/page.tsx';
 import { Marks } from '../parts/marks.tsx';
-import { Problem, StatusIcon } from '../parts/status.tsx';
+import { Badge, Problem, StatusIcon } from '../parts/status.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
 import { statusLabel, toneOfHost, shownCondition, toneOfWork } from '../parts/tone.ts';
@@ -22,19 +21,61 @@ import { byHealth, HostTable } from './host-table.tsx';
 import { isServiceHealthy, serviceTotals } from '../../answers/health-classes.ts';
 import { count } from '../../../crdt/listed.ts';
 import { ExpandButton } from '../parts/buttons.tsx';
+import { useAnswer } from '../data/requests.ts';
+import { NewProjectLink } from '../parts/links.tsx';
+import { ProjectCards } from '../projects/project-cards.tsx';
+import { useProjects, type Summary } from '../projects/summary.tsx';
+import {
+  deploymentStates,
+  deploymentUrl,
+  personOf,
+  titleOf,
+} from '../projects/deployment-parts.tsx';
 
 const findingsShown = 7;
 const hostsShown = 8;
+const projectsShown = 9;
 
 export function Overview() {
   return (
     <>
-      <h1 class="unseen">Overview</h1>
-      <Totals />
+      <Projects />
       <NeedsAttention />
       <FirstSteps />
+      <Totals />
       <HostResources />
       <RecentActivity />
+    </>
+  );
+}
+
+/** Projects with a problem come first, and then those that were deployed last. */
+function Projects() {
+  const { all, problem } = useProjects();
+  const open = openFindings().length;
+  const hasProblem = ({ findings }: Summary): number => Number(findings.length > 0);
+  const timeOf = ({ row }: Summary): string => row?.deployment?.at ?? '';
+  const chosen = all.toSorted(
+    (a, b) => hasProblem(b) - hasProblem(a) || timeOf(b).localeCompare(timeOf(a)),
+  );
+  const shown = new Set(chosen.slice(0, projectsShown));
+  return (
+    <>
+      <div class="over-list">
+        <h1>Overview</h1>
+        {open > 0 && (
+          <a href="#needs-attention">
+            <Badge
+              tone="warn"
+              label={`${count(open, 'problem needs', 'problems need')} attention`}
+            />
+          </a>
+        )}
+        <NewProjectLink />
+      </div>
+      <Problem text={problem} />
+      {all.length > 0 && <ProjectCards projects={all.filter((one) => shown.has(one))} />}
+      {all.length > projectsShown && <a href={at(['projects'])}>View all {all.length} projects</a>}
     </>
   );
 }
@@ -151,9 +192,9 @@ function FirstSteps() {
     {
       isDone: store.services.all().length > 0,
       word: 'Deploy a project',
-      path: ['projects'],
+      path: ['services', 'new'],
       command: 'trellis apply -f compose.yaml',
-      why: 'from a Compose file, a Git repository or an image',
+      why: 'from a Git repository, a template, a Compose file or an image',
     },
     {
       isDone: hosts.length > 1,
@@ -190,12 +231,15 @@ function FirstSteps() {
   );
 }
 
-const activityShown = 7;
+const activityShown = 8;
 
 function RecentActivity() {
-  const { answer, problem } = useEdits(activityShown);
-  const reported = recentActivity(store.events.all(), answer.value ?? [], activityShown);
-  const rows = reported.map((one) => ({ ...one, key: keyOf(one.row) }));
+  const { answer, problem } = useAnswer(
+    'history/ls',
+    { max: 2 * activityShown },
+    cluster()?.newestEdit ?? null,
+  );
+  const entries = recentActivity(store.events.all(), answer.value ?? [], activityShown);
   return (
     <Card
       id="recent-activity"
@@ -203,14 +247,40 @@ function RecentActivity() {
       beside={<a href={at(['activity'])}>View all</a>}
     >
       <Problem text={problem.value} />
-      <Table label="Recent activity" class="edits" rows={rows} by="key" empty="No activity yet.">
-        {({ row, hosts }) => (row.edit === null ? eventCells(row, hosts) : editCells(row.edit))}
-      </Table>
+      {entries.length === 0 && <p class="muted">No activity yet.</p>}
+      <ul class="feed">
+        {entries.map(({ row, hosts }) => (
+          <FeedLine key={keyOf(row)} row={row} hosts={hosts} />
+        ))}
+      </ul>
     </Card>
   );
 }
 
-function eventCells({ at, text }: ActivityEntry, hosts: readonly string[]) {
-  const details = capitalizeMessage(text);
-  return { Time: <Clock of={at} />, Source: hosts.join(', '), Details: details, Actions: null };
+function FeedLine({ row, hosts }: Pick<MergedEntry, 'row' | 'hosts'>) {
+  const deployment = row.edit?.deployment;
+  const text = capitalizeMessage(row.text.split(/:?\n/)[0]!).replaceAll(
+    /\b([0-9a-f]{8})[0-9a-f]{32,56}\b/g,
+    '$1',
+  );
+  return (
+    <li>
+      <Clock of={row.at} />
+      {deployment ? (
+        <span class="clipped">
+          <a href={deploymentUrl(deployment.project, deployment.number)}>
+            {deployment.project} #{deployment.number}
+          </a>{' '}
+          {deploymentStates[deployment.state].label.toLowerCase()}: {titleOf(deployment)}
+        </span>
+      ) : (
+        <span class="clipped" title={text}>
+          {text}
+        </span>
+      )}
+      <small class="clipped">
+        {deployment ? personOf(deployment) : (row.operator ?? hosts.join(', '))}
+      </small>
+    </li>
+  );
 }

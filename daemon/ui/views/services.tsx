@@ -1,12 +1,10 @@
 /** The service list, with unhealthy services first. Each row shows the status of every instance and links to the logs. */
-import plus from 'icon:plus';
 import { useSignal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import { count } from '../../../crdt/listed.ts';
 import { store } from '../data/store.ts';
 import { addKeys } from '../keys.ts';
 import { Choice, choicesOf, Filter as Words, NameChoice } from '../parts/filters.tsx';
-import { Icon } from '../parts/icon.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
@@ -23,17 +21,17 @@ import { arrange, keepOrder, projectName, projectOf } from '../services/list-ord
 import { ServiceGroup } from '../services/service-group.tsx';
 import { serviceTotals } from '../../answers/health-classes.ts';
 import { Button } from '../parts/buttons.tsx';
-import { ButtonLink } from '../parts/links.tsx';
+import { NewProjectLink } from '../parts/links.tsx';
 import { PageHead } from '../parts/page.tsx';
 
 const Service = lazy(() => import('./service.tsx'));
-const ServiceNew = lazy(() => import('./service-new.tsx'));
+const NewProject = lazy(() => import('./new-project.tsx'));
 const ServiceEdit = lazy(() => import('./service-edit.tsx'));
 
 export function Services() {
   const [, name, part] = route.value.path;
   if (name === undefined) return <List />;
-  if (name === 'new') return <ServiceNew />;
+  if (name === 'new') return <NewProject />;
   if (part === 'edit') return <ServiceEdit key={name} />;
   return <Service key={name} name={name} />;
 }
@@ -49,10 +47,7 @@ function List() {
         <span class="muted">
           {all.length} total: {serviceTotals(all)}
         </span>
-        <a class="button main" href={at(['services', 'new'])}>
-          <Icon shapes={plus} />
-          Add service
-        </a>
+        <NewProjectLink />
       </PageHead>
       <FilterBar filter={filter} />
       <Groups filter={filter} />
@@ -161,38 +156,15 @@ function FilterBar({ filter }: { readonly filter: Filter }) {
   );
 }
 
-/** The empty state of the service list, which explains how to add the first service. */
 function FirstSteps() {
   return (
-    <section class="card first-steps">
+    <section class="card empty">
       <h1>No services yet</h1>
       <p>
-        A service is a container image that the cluster keeps running, with as many instances as you
-        choose, on hosts that have a given role. If a host fails, its instances restart on other
-        hosts.
+        A service is a container that the cluster keeps running. If its host fails, it restarts on
+        another. Services come with projects, from a repository, a template, a file or an image.
       </p>
-      <ul>
-        <li>
-          <h2>From an image</h2>
-          <p>Enter an image name, a port and a role.</p>
-          <a class="button main" href={at(['services', 'new'])}>
-            <Icon shapes={plus} />
-            Add service
-          </a>
-        </li>
-        <li>
-          <h2>From a Compose file</h2>
-          <p>
-            Upload or paste the file. A <code>docker run</code> command also works.
-          </p>
-          <ButtonLink href={at(['services', 'new'], { by: 'file' })}>Add from a file</ButtonLink>
-        </li>
-        <li>
-          <h2>From the command line</h2>
-          <p>On any host, run this in the directory of a Compose file:</p>
-          <code>trellis apply --wait</code>
-        </li>
-      </ul>
+      <NewProjectLink />
     </section>
   );
 }

@@ -37,7 +37,7 @@ export default function Forks({ project }: Partial<ProjectProps>) {
   );
 }
 
-function forkCells(row: ForkRow) {
+export function forkCells(row: ForkRow) {
   const { name, project, purpose, branch, state, reason, services, urls, expiresAt } = row;
   const remove: Action = {
     title: `Remove fork ${name}`,

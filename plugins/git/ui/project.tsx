@@ -1,19 +1,49 @@
-/** Shows the deployed commit in the summary of a project that comes from Git. */
-import { repositoryCells } from './page.tsx';
-import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+/** Shows a project's repository below its deployment, with what keeps it from deploying and the button that deploys. */
+import gitBranch from 'icon:git-branch';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { Problem } from '../../../daemon/ui/parts/status.tsx';
-import { Card, Table } from '../../../daemon/ui/parts/page.tsx';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { sentence } from '../../../daemon/ui/parts/format.ts';
+import { Icon } from '../../../daemon/ui/parts/icon.tsx';
+import { MessageText, Problem, Warning } from '../../../daemon/ui/parts/status.tsx';
+import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { deployAction, otherActions } from './actions.ts';
+import { GitMenu } from './page.tsx';
 
-export default function Commit({ project }: ProjectProps) {
-  const { data, problem } = usePolled('git/ls', {}, 5_000);
-  const rows = data?.filter((row) => row.project === project);
-  if (problem !== null || !rows?.length) return <Problem text={problem} />;
+export default function Repository({ project }: ProjectProps) {
+  const { data, problem } = usePolled('git/ls', {}, 2_000);
+  const row = data?.find((one) => one.project === project);
+  if (row === undefined) return <Problem text={problem} />;
+  const { state, isHeld, url, branch, deployKey } = row;
+  const deploy = deployAction(row);
+  // The deployment itself says why it has failed or is held.
+  const obstacle = state !== 'failed' && state !== 'deploying' && !isHeld && row.problem;
   return (
-    <Card title="Git">
-      <Table label="Repositories" rows={rows}>
-        {repositoryCells}
-      </Table>
-    </Card>
+    <>
+      {obstacle && (
+        <Warning>
+          <MessageText text={sentence(obstacle.text)} />
+        </Warning>
+      )}
+      {state === 'stalled' && deployKey && (
+        <pre class="line" tabIndex={0}>
+          {deployKey}
+        </pre>
+      )}
+      {state === 'waiting' && (
+        <p class="muted" role="status">
+          Waiting for the repository…
+        </p>
+      )}
+      <div class="origin">
+        <Icon shapes={gitBranch} />
+        <span class="clipped">
+          <b>{branch}</b> <span class="muted">{url.replace(/^https?:\/\/|\.git$/g, '')}</span>
+        </span>
+        <ActionButton class={isHeld || state === 'deploying' ? '' : 'main'} of={deploy}>
+          {deploy.word}…
+        </ActionButton>
+        <GitMenu row={row} actions={otherActions(row)} />
+      </div>
+    </>
   );
 }

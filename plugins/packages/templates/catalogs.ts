@@ -23,7 +23,6 @@ import { gitProjects } from '../../git/service.ts';
 import type { CatalogRow, TemplateList, TemplateRow } from '../answers.ts';
 import type commands from '../commands.ts';
 import { catalogPut, type Catalog } from '../schema.ts';
-import { hasServices } from '../../../daemon/operations/deployments/deployments.ts';
 
 /** The conversion blocks the daemon. */
 const templateBytesMax = 128 << 10;
@@ -206,10 +205,7 @@ export async function listTemplates(
   }
   const isMatch = ({ name, description, category, tags }: TemplateRow): boolean =>
     [name, description, category, ...tags].join(' ').toLowerCase().includes(word.toLowerCase());
-  const uses = [...(view.templateOrigins ?? [])].flatMap(([project, { template }]) =>
-    hasServices(view, project) ? { project, template } : [],
-  );
-  return { catalogs, templates: templates.filter(isMatch), uses };
+  return { catalogs, templates: templates.filter(isMatch) };
 }
 
 /** Finds a template by CATALOG/NAME. */
