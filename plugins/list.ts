@@ -23,7 +23,7 @@ export const plugins: readonly string[] = [
   'checks', // Checks of commands, files, logs, URLs, limits and hardware
   'capacity', // Autoscaling, rented hosts, and moving services
   'metal', // Network boot, installation, and A/B updates of the operating system
-  'packages', // Signed packages, and the shipped data services
+  'packages', // Templates, signed packages, and the shipped data services
   'links', // Promotion and management across clusters
   'cluster-backup', // Backup and restore of the configuration, operators and secrets
   'upgrade', // Rolling upgrades of Trellis itself

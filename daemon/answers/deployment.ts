@@ -81,3 +81,8 @@ export function restoreAdvice(
 ): string {
   return `snapshot ${snapshot} has the data from before deployment ${number}; to return both code and data, run \`trellis project rollback ${project} --before ${number} --with-data\``;
 }
+
+/** Returns an error without the program output that follows it after a colon and a line break. The log has that output. */
+export function withoutOutput(error: string): string {
+  return error.split(':\n')[0]!;
+}

@@ -15,6 +15,7 @@ import type { Check } from '../../daemon/health/check.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
 import { isAutomation } from '../../daemon/operations/deployments/deployments.ts';
+import { withoutOutput } from '../../daemon/answers/deployment.ts';
 
 const rollbacks = new Set([
   'service/rollback',
@@ -84,7 +85,7 @@ function check(
       const problem = problemOf(node, git);
       const objects = [{ kind: 'project', name: git.project }] as const;
       if (problem === null) return [];
-      return { subject: subjectOf(git), objects, ...problem };
+      return { subject: subjectOf(git), objects, ...problem, text: withoutOutput(problem.text) };
     });
   return { code, find };
 }
@@ -98,7 +99,7 @@ export default defineHooks({
     // With the same subject, a failure soon after a success would count as flapping, and not be sent.
     check(
       'git-failed',
-      // A hold sets no first failure, and stays the outcome until the confirmed deployment has one.
+      // A hold clears the first failure, and stays the outcome until the confirmed deployment has one.
       (node, git) => (git.firstFailure === null || heldOf(node, git) ? null : failureOf(git)),
       (git) => `${git.project}@${shortCommit(git.firstFailure ?? '')}`,
     ),

@@ -31,7 +31,7 @@ export function deploymentPuts(
     outcome: [commit, request, isoTime(context.clock.wallMs()), error],
     ...(git.isPending && { isPending: false }),
     ...(error === '' && { warnings: warnings.length === 0 ? null : warnings }),
-    ...(!isHeld && { firstFailure: error === '' ? null : (git.firstFailure ?? commit) }),
+    firstFailure: isHeld || error === '' ? null : (git.firstFailure ?? commit),
   });
 }
 

@@ -59,7 +59,7 @@ export function failureOf({ project, outcome }: GitProject): GitRow['problem'] {
   if (error === '') return null;
   return {
     text: `commit ${shortCommit(commit)} of ${project} failed to deploy: ${error}`,
-    todo: `push a fix, or retry with \`trellis git sync ${project}\``,
+    todo: `see \`trellis project deployments ${project} --log\`, and push a fix or retry with \`trellis git sync ${project}\``,
   };
 }
 

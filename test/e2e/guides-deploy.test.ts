@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest';
 import { repoDir } from '../../bootstrap/local-cluster/local-host.ts';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
-import { startForge } from '../testbed/forge.ts';
+import { startForge, forgeLogin } from '../testbed/forge.ts';
 import { startGuide } from '../testbed/guide-shell.ts';
 import { makeImage, webImage } from '../testbed/image.ts';
 import { allowSsh } from '../testbed/ssh-server.ts';
@@ -69,6 +69,28 @@ test('import-a-package', async ({ task }) => {
   await guide.type('trellis ps', { until: /wiki-web.*running/ });
   await guide.through('wiki-2.yaml');
   await guide.type('trellis exec wiki-web -- env', { until: 'EDITION=2' });
+});
+
+test('install-a-template', async ({ task }) => {
+  const { cluster, guide, h1 } = await startGuide(task.name, { hosts: 1 });
+  const forge = await startForge(cluster.bed);
+  await webImage(h1, 'demo/ghost:1', 'my blog');
+  const publish = (edition: number) =>
+    forge.push('catalog', {
+      'ghost.yaml': `# slogan: A blog\nservices: { ghost: { image: 'demo/ghost:1', environment: [SERVICE_URL_GHOST_80, SERVICE_PASSWORD_ADMIN, EDITION=${edition}] } }`,
+    });
+  await publish(1);
+  guide.save('login', forgeLogin);
+  guide.values['https://github.com/coollabsio/coolify.git'] = forge.httpUrl('catalog');
+  guide.values['project catalog'] = 'project catalog --credentials-file login';
+  guide.values['--wait'] = '--wait --tls off';
+  const [password] = /SERVICE_PASSWORD_ADMIN=\w{32}/.exec(await guide.through('-- env'))!;
+  expect(await h1.mustExec('curl -s -H Host:blog.example.com 127.0.0.1')).toBe('my blog\n');
+  await publish(2);
+  await guide.through('--project blog');
+  expect(await guide.type('trellis exec blog-ghost -- env', { until: 'EDITION=2' })).toContain(
+    password,
+  );
 });
 
 test('private-registry', async ({ task }) => {

@@ -49,15 +49,15 @@ it('the URL that a host prints logs in only once, and its token is not kept', as
   await again.page.getByRole('alert').filter({ hasText: 'trellis ui' }).waitFor();
 });
 
-it('a service created with four form fields runs, and its page opens', async () => {
-  for (const name of ['Deploy a project', 'New project', 'From an image'])
+it('a project created with three form fields runs, and its page opens', async () => {
+  for (const name of ['Deploy a project', 'Docker image'])
     await page.getByRole('link', { name }).click();
   await page.getByLabel('Name', { exact: true }).fill('site');
   await page.getByLabel('Image', { exact: true }).fill('demo/site:1');
   await page.getByLabel('Port', { exact: true }).fill('8080:80');
   await page.getByRole('button', { name: 'Show plan' }).click();
   await page.getByRole('button', { name: /^Apply/ }).click({ timeout: 30_000 });
-  await page.getByRole('heading', { name: /Services \/ site/ }).waitFor({ timeout: 60_000 });
+  await page.getByRole('heading', { name: /Projects \/ site/ }).waitFor({ timeout: 60_000 });
   await page.getByText('1 of 1 running').waitFor({ timeout: 60_000 });
 });
 

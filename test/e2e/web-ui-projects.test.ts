@@ -127,9 +127,11 @@ afterAll(async () => {
 test('deploys an application with a database to staging', long, async () => {
   await switchTo('staging');
   await navigate(page, 'Projects', 'New project');
+  await page.getByRole('link', { name: 'Compose file' }).click();
   await fill('File', shopFile);
   await fill('Project', 'shop');
-  await fill('Variables', 'SENDER=staging\nDB_PASSWORD=copper-wren-17');
+  await fill('SENDER', 'staging');
+  await fill('DB_PASSWORD', 'copper-wren-17');
   await press('Show plan');
   await press(/^Apply/);
   await page.getByText('Healthy', { exact: true }).waitFor({ timeout: 180_000 });
@@ -170,10 +172,10 @@ test('changes variables, explains a crash, and goes back two versions', long, as
   await setVariable('WORKERS', 'many');
   await tab('Summary');
   await page.getByText('WORKERS must be a number, not many').first().waitFor({ timeout: 120_000 });
-  await tab('Versions');
+  await tab('Deployments');
   await page.getByText('The current version of shop-web failed').waitFor();
   await page
-    .getByRole('table', { name: 'Versions' })
+    .getByRole('table', { name: 'Deployments' })
     .getByRole('row')
     .nth(3)
     .getByRole('button', { name: 'Roll back' })
@@ -290,7 +292,10 @@ test('an admin can open every page in both environments', long, async () => {
 test('a viewer can open every page that is offered, and sees no values', long, async () => {
   const own = await invite('vera', 'viewer');
   const texts = await visitAll(own);
-  expect([texts.has('/ui/projects/shop/versions'), texts.has('/ui/tasks')]).toEqual([true, false]);
+  expect([texts.has('/ui/projects/shop/deployments'), texts.has('/ui/tasks')]).toEqual([
+    true,
+    false,
+  ]);
   await tab('Variables', own);
   expect(await own.getByLabel('Value of GREETING').inputValue()).toBe('');
   await own.context().close();

@@ -127,7 +127,10 @@ export const deploymentCommands: Group = {
     args: ({ project, pick }) =>
       `${project} ${pick('', '--with-data', '--before 2', '--to FIRST')}`,
   },
-  'project deployments': { weight: 1, args: ({ project }) => `${project} --confirm` },
+  'project deployments': {
+    weight: 1,
+    args: ({ project, pick }) => `${project} --confirm ${pick('', '', '--rehearse')}`,
+  },
   'storage copy': {
     weight: 1,
     before: {
@@ -159,7 +162,10 @@ export const settingCommands: Group = {
 
 const gitCommands: Group = {
   'git add': { weight: 1, args: () => gitArgs },
-  'git sync': { weight: 4, args: ({ pick }) => `shop --no-wait ${pick('', '--overwrite')}` },
+  'git sync': {
+    weight: 4,
+    args: ({ pick }) => `shop --no-wait ${pick('', '--overwrite', '--rehearse')}`,
+  },
   'git pause': { weight: 1, args: () => 'shop' },
   'git resume': { weight: 2, args: () => 'shop --no-wait' },
   'git webhook': { weight: 1, args: () => 'shop' },

@@ -39,6 +39,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     'It needs a pinned project. The setup runs it for the feature `imported`, and `../sim/host-paths.ci.test.ts` does the rest',
     ['project import-dir', 'host accept-paths'],
   ],
+  ['It only changes which templates are offered', ['project catalog']],
   ['It runs an arbitrary program', ['exec', 'shell', 'console', 'task *', 'job run']],
   [
     'It installs or copies machines',

@@ -21,7 +21,7 @@ afterAll(async () => {
 
 test('fills in the form from pasted text', async () => {
   const { page, go } = await pageOf(browser, { world, base });
-  await go('services/new');
+  await go('services/new?by=image');
   const paste = async (label: string, text: string): Promise<void> => {
     await page.getByLabel(label, { exact: true }).focus();
     await page.evaluate(`(() => {
@@ -65,13 +65,14 @@ test('allows scaling the first service even if the first request for its details
   await page.route('**/api/v1/service/show', (route) =>
     ++asked === 1 ? route.abort() : route.continue(),
   );
-  await go('services/new');
-  await page.getByLabel('Name').fill('site');
-  await page.getByLabel('Image').fill('demo/site:1');
+  await go('services/new?by=image');
+  await page.getByLabel('Name', { exact: true }).fill('site');
+  await page.getByLabel('Image', { exact: true }).fill('demo/site:1');
   await page.getByRole('button', { name: 'Show plan' }).click();
   await page.getByRole('button', { name: /^Apply/ }).click();
+  await page.getByRole('link', { name: 'site-app', exact: true }).click();
   await page.getByRole('button', { name: 'Scale', disabled: false }).click();
-  await page.getByRole('dialog', { name: 'Scale site' }).waitFor();
+  await page.getByRole('dialog', { name: 'Scale site-app' }).waitFor();
   expect(asked).toBeGreaterThan(1);
 });
 

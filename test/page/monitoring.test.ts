@@ -101,5 +101,5 @@ test('the overview does not say that nothing needs attention while `status` fail
     await world.call('alert/ack', { id });
   expect(await world.call('cluster/status')).toMatchObject({ ok: false });
   await go('');
-  await page.getByRole('heading', { name: /acknowledged problem|not ready/ }).waitFor();
+  await page.locator('.badge', { hasText: /acknowledged problem|not ready/ }).waitFor();
 });

@@ -87,7 +87,10 @@ export const views: readonly View[] = [
       await page.getByRole('dialog').waitFor({ state: 'detached' });
     },
   },
-  { name: 'service-new', path: 'services/new' },
+  ...['git', 'template', 'file', 'image'].map((by) => ({
+    name: `new-project-${by}`,
+    path: `services/new?by=${by}`,
+  })),
   { name: 'hosts', path: 'hosts' },
   { name: 'host', path: 'hosts/h1' },
   { name: 'host-dead', path: 'hosts/h4' },
@@ -136,7 +139,7 @@ export const views: readonly View[] = [
   { name: 'promotion-none', path: 'promotion' },
   { name: 'upgrade', path: 'upgrade' },
   { name: 'upgrade-start', path: 'upgrade', open: press('Upgrade hosts') },
-  { name: 'git-new', path: 'git', open: press('Add repository') },
+  { name: 'git', path: 'git' },
   { name: 'token-new', path: 'tokens', open: press('Create token') },
   { name: 'image-updates', path: 'updates' },
   { name: 'links', path: 'links' },

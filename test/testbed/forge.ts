@@ -60,12 +60,13 @@ http: { addr: ':5000', tls: { certificate: /etc/forge/tls.crt, key: /etc/forge/t
       name: string,
       files: Readonly<Record<string, string>>,
       script = ':',
+      { message = 'change', author = 'test' } = {},
     ): Promise<string> {
       for (const [file, text] of Object.entries(files))
         host.writeFile(`/srv/work/${name}/${file}`, text);
       const output = await host.mustExec(
         `set -e; cd /srv/work/${name}; git init -q; git init -q --bare /srv/git/${name}.git; ${script}; git add -A
-        git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m change
+        git -c user.name='${author}' -c user.email=test@example.com commit -q --allow-empty -m '${message}'
         git push -qf /srv/git/${name}.git HEAD:refs/heads/main; git rev-parse HEAD`,
         { timeoutMs: 120_000 },
       );

@@ -17,7 +17,7 @@ import { nodeOf, type DeploymentDetails, type OperationContext } from '../operat
 import { warningMark } from '../../answers/wire.ts';
 import { Builds, type Build } from './builds.ts';
 import { dataChangesOf, ticketOf, type DataChange } from './data-changes.ts';
-import { confirmCommand, logCommand } from '../../answers/deployment.ts';
+import { confirmCommand, logCommand, withoutOutput } from '../../answers/deployment.ts';
 import type { DeploymentLogs } from './deployment-log.ts';
 import { observedState } from './deployment-rows.ts';
 import {
@@ -66,7 +66,7 @@ export class Deployer {
     await this.log(context, deployment, [
       ...(isNew ? this.builds.end(context, deployment.project) : []),
       ...(isNew ? describe(deployment) : []),
-      [state, deployment.result?.error || []].flat().join(': '),
+      [state, withoutOutput(deployment.result?.error ?? '') || []].flat().join(': '),
     ]);
     const puts = [...(isNew ? [recordPut(deployment)] : []), ...statePuts(context, deployment)];
     await editDocument({ ...context, editing: undefined }, { message: state, puts });

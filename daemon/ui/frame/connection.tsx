@@ -52,8 +52,10 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
       <div class={isComplete && !isOnWall ? 'connection calm' : 'connection'} role="status">
         <StatusIcon tone={isComplete ? 'ok' : 'warn'} />
         <span>
-          Connected to {known.host} · {reachable}
-          {isAlone ? '' : ' · Quorum OK'}
+          Connected to {known.host}
+          <span class="separator"> · </span>
+          {reachable}
+          {!isAlone && [<span class="separator"> · </span>, 'Quorum OK']}
         </span>
       </div>
     );

@@ -104,7 +104,7 @@ interface ReasonProps {
  */
 export function Reason({ text, todo = null }: ReasonProps) {
   const hasTodo = todo !== null && todo !== '';
-  const [first = '', output] = text.split(/:?\n(.*)/s);
+  const [first = '', output] = text.split(/:\n(.*)/s);
   const message = <MessageText text={capitalizeMessage(first)} />;
   if (!hasTodo && !output && text.length <= shortCharsMax) return message;
   return (

@@ -14,9 +14,7 @@ function confirm(row: DeploymentRow): Action<'project/confirm-deployment'> {
     call: 'project/confirm-deployment',
     params: { project, number, noWait: true },
     warnings: dataChanges.map(sentence),
-    about: [
-      'The data is not deleted, and is used again if you roll back. The sizes are from when the deployment was held.',
-    ],
+    about: ['The sizes are from when the deployment was held.'],
     options: { rehearse: rehearseOption },
     word: 'Confirm and deploy',
     done: `Confirmed deployment ${number} of ${project}`,

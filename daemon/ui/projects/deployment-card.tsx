@@ -1,6 +1,6 @@
 /** One deployment: its state, its progress, why it has failed or is held, and its buttons. */
 import type { ComponentChildren } from 'preact';
-import { isInProgress, type DeploymentRow } from '../../answers/deployment.ts';
+import { isInProgress, type DeploymentRow, withoutOutput } from '../../answers/deployment.ts';
 import { cluster } from '../data/store.ts';
 import { usePolled, type Loaded } from '../data/requests.ts';
 import { sentence } from '../parts/format.ts';
@@ -30,8 +30,6 @@ interface CardProps {
 export function DeploymentCard({ label, row, rows, buttons, children }: CardProps) {
   const current = rows.find(({ isCurrent }) => isCurrent);
   const isWaiting = ['failed', 'rolled-back', 'held'].includes(row.state) && row === rows[0];
-  // A failed build appends its output, which the log shows.
-  const [error] = row.error?.split(/:?\n/) ?? [];
   return (
     <section class="card deployment" aria-label={label}>
       <div class="over-list">
@@ -45,7 +43,7 @@ export function DeploymentCard({ label, row, rows, buttons, children }: CardProp
         <div class="buttons">{buttons}</div>
       </div>
       {isInProgress(row) && <Steps {...row} />}
-      {error !== undefined && <Problem text={error} />}
+      {row.error !== null && <Problem text={withoutOutput(row.error)} />}
       {row.state === 'held' && (
         <Paragraph text="This deployment waits for you, because it changes data:" />
       )}

@@ -1,5 +1,5 @@
 /** A project's deployments, and the page of one. */
-import type { DeploymentRow } from '../../answers/deployment.ts';
+import { type DeploymentRow, withoutOutput } from '../../answers/deployment.ts';
 import { useAnswer } from '../data/requests.ts';
 import { Age } from '../parts/age.tsx';
 import { Diff } from '../parts/diff.tsx';
@@ -27,7 +27,7 @@ export function DeploymentList({ rows }: DeploymentsProps) {
           </>,
           <>
             #{row.number} <Commit of={row.commit} />{' '}
-            {row.error && capitalizeMessage(row.error.split(/:?\n/)[0]!.slice(0, 120))}
+            {row.error && capitalizeMessage(withoutOutput(row.error).slice(0, 120))}
           </>,
         ),
         Status: <DeploymentBadge state={row.state} />,

@@ -8,9 +8,11 @@ import { findingColumns, FindingRow } from '../views/finding-row.tsx';
 import { DeploymentButtons } from './deployment-actions.tsx';
 import { DeploymentCard } from './deployment-card.tsx';
 import { DeploymentLog } from './deployment-log.tsx';
-import { deploymentUrl } from './deployment-parts.tsx';
+import { deploymentUrl, deploymentStates, titleOf } from './deployment-parts.tsx';
 import { Placement } from './placement.tsx';
 import type { Summary } from './summary.tsx';
+import { StatusIcon } from '../parts/status.tsx';
+import { Age } from '../parts/age.tsx';
 
 interface OverviewProps extends Summary {
   readonly deployments: readonly DeploymentRow[];
@@ -22,7 +24,7 @@ interface OverviewProps extends Summary {
 const ofDeployments = /^(git-|deployment-held)/;
 
 export function ProjectOverview({ row, services, deployments, source, ...summary }: OverviewProps) {
-  const findings = summary.findings.filter(({ kind }) => !ofDeployments.test(kind));
+  const findings = summary.findings.filter(({ id }) => !ofDeployments.test(id));
   const [latest] = deployments;
   return (
     <>
@@ -78,8 +80,34 @@ function Latest({ row, rows, children }: LatestProps) {
       label={row.isCurrent ? 'Current deployment' : 'Latest deployment'}
       {...{ row, rows, buttons }}
     >
-      {(isInProgress(row) || row.error !== null) && <DeploymentLog row={row} isCompact />}
+      {isInProgress(row) || row.error !== null ? (
+        <DeploymentLog row={row} isCompact />
+      ) : (
+        row.state !== 'held' && <Earlier rows={rows.slice(1, 3)} />
+      )}
       {children}
     </DeploymentCard>
+  );
+}
+
+function Earlier({ rows }: Pick<LatestProps, 'rows'>) {
+  if (rows.length === 0) return null;
+  return (
+    <ul class="earlier" aria-label="Earlier deployments">
+      {rows.map((row) => (
+        <li key={row.number}>
+          <StatusIcon
+            tone={deploymentStates[row.state].tone}
+            word={deploymentStates[row.state].label}
+          />
+          <a class="clipped" href={deploymentUrl(row.project, row.number)}>
+            #{row.number} {titleOf(row)}
+          </a>
+          <span class="unbroken">
+            <Age of={row.at} /> ago
+          </span>
+        </li>
+      ))}
+    </ul>
   );
 }

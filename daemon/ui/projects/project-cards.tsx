@@ -1,5 +1,5 @@
 /** Shows projects as cards, each with its domain, health, protection and last deployment. */
-import { serviceTotals } from '../../answers/health-classes.ts';
+import { count } from '../../../crdt/listed.ts';
 import { Age } from '../parts/age.tsx';
 import { NameLink } from '../parts/links.tsx';
 import { StatusIcon } from '../parts/status.tsx';
@@ -30,10 +30,8 @@ function ProjectCard(project: Summary) {
       <p class="clipped muted">
         {sites?.some(({ url }) => url !== null) ? (
           <Address {...project} />
-        ) : services.length === 0 ? (
-          'No services'
         ) : (
-          serviceTotals(services)
+          count(services.length, 'service')
         )}
       </p>
       {last && (

@@ -52,7 +52,6 @@ export function Overview() {
 /** Projects with a problem come first, and then those that were deployed last. */
 function Projects() {
   const { all, problem } = useProjects();
-  const open = openFindings().length;
   const hasProblem = ({ findings }: Summary): number => Number(findings.length > 0);
   const timeOf = ({ row }: Summary): string => row?.deployment?.at ?? '';
   const chosen = all.toSorted(
@@ -63,14 +62,7 @@ function Projects() {
     <>
       <div class="over-list">
         <h1>Overview</h1>
-        {open > 0 && (
-          <a href="#needs-attention">
-            <Badge
-              tone="warn"
-              label={`${count(open, 'problem needs', 'problems need')} attention`}
-            />
-          </a>
-        )}
+        <Verdict />
         <NewProjectLink />
       </div>
       <Problem text={problem} />
@@ -89,18 +81,17 @@ function NeedsAttention() {
     ...(isAll.value ? open : open.slice(0, findingsShown)),
     ...seen.slice(0, findingsShown),
   ];
+  if (all.length === 0) return null;
   return (
     <Card
       id="needs-attention"
-      title={open.length === 0 ? calmTitle(seen.length) : `Needs attention (${open.length})`}
+      title={open.length === 0 ? 'Acknowledged' : `Needs attention (${open.length})`}
     >
-      {all.length > 0 && (
-        <DataTable label="Findings" columns={findingColumns} class="findings">
-          {shown.map((finding) => (
-            <FindingRow key={finding.id} finding={finding} />
-          ))}
-        </DataTable>
-      )}
+      <DataTable label="Findings" columns={findingColumns} class="findings">
+        {shown.map((finding) => (
+          <FindingRow key={finding.id} finding={finding} />
+        ))}
+      </DataTable>
       {open.length > findingsShown && (
         <ExpandButton isOpen={isAll}>
           {isAll.value ? 'Show fewer' : `Show ${open.length - findingsShown} more`}
@@ -111,11 +102,22 @@ function NeedsAttention() {
 }
 
 /** Without an open finding, `trellis status` still fails for acknowledged problems and for work in progress. */
-function calmTitle(acknowledged: number): string {
+function Verdict() {
+  const [open, all] = [openFindings().length, store.findings.all().length];
   const unready = store.services.all().filter((row) => !isServiceHealthy(row)).length;
-  if (unready > 0) return `${count(unready, 'service is', 'services are')} not ready`;
-  if (acknowledged > 0) return count(acknowledged, 'acknowledged problem');
-  return cluster()?.ok === false ? 'Work is in progress' : 'Nothing needs attention';
+  if (open > 0)
+    return (
+      <a href="#needs-attention">
+        <Badge tone="warn" label={`${count(open, 'problem needs', 'problems need')} attention`} />
+      </a>
+    );
+  if (unready > 0)
+    return (
+      <Badge tone="busy" label={`${count(unready, 'service is', 'services are')} not ready`} />
+    );
+  if (all > 0) return <Badge tone="idle" label={count(all, 'acknowledged problem')} />;
+  if (cluster()?.ok === false) return <Badge tone="busy" label="Work is in progress" />;
+  return <Badge tone="ok" label="Nothing needs attention" />;
 }
 
 function byUrgency(a: Finding, b: Finding): number {
@@ -259,10 +261,9 @@ function RecentActivity() {
 
 function FeedLine({ row, hosts }: Pick<MergedEntry, 'row' | 'hosts'>) {
   const deployment = row.edit?.deployment;
-  const text = capitalizeMessage(row.text.split(/:?\n/)[0]!).replaceAll(
-    /\b([0-9a-f]{8})[0-9a-f]{32,56}\b/g,
-    '$1',
-  );
+  // Activity has the whole text, with its details and hashes.
+  const [gist = row.text] = /^.{40,}?(?=[:;]\s)/.exec(row.text) ?? [];
+  const text = capitalizeMessage(gist).replaceAll(/\b([0-9a-f]{8})[0-9a-f]{32,56}\b/g, '$1');
   return (
     <li>
       <Clock of={row.at} />

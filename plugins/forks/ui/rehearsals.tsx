@@ -49,7 +49,13 @@ function rehearsalCells({ project, rehearses }: ForkSettingsRow) {
     word: `Turn ${state}`,
     done: `Turned rehearsals ${state}`,
   };
-  const Details = <>{rehearses ? 'Each deployment runs on a fork first' : 'Off'}</>;
+  const Details = (
+    <>
+      {rehearses
+        ? 'Each deployment runs on a copy of the data first'
+        : 'Off. A rehearsal tries a deployment on a copy of the data.'}
+    </>
+  );
   return { Use: 'Rehearsals', Details, Actions: <ActionButton of={toggle} /> };
 }
 
@@ -58,7 +64,13 @@ function previewCells(row: ForkSettingsRow) {
   const data = withData ? "production's data" : `empty data and the variables of ${source}`;
   return {
     Use: 'Previews',
-    Details: <>{branches === undefined ? 'Off' : `${branches.join(', ')}, with ${data}`}</>,
+    Details: (
+      <>
+        {branches === undefined
+          ? 'Off. A preview runs a branch under its own name.'
+          : `${branches.join(', ')}, with ${data}`}
+      </>
+    ),
     Actions: <AdminButton opens={<PreviewsDialog {...row} />} label="Branches…" />,
   };
 }

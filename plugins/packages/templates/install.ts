@@ -12,7 +12,11 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
-import { grantCommand, type VariableNeed } from '../../../daemon/answers/project-needs.ts';
+import {
+  grantCommand,
+  type VariableNeed,
+  type GrantNeed,
+} from '../../../daemon/answers/project-needs.ts';
 import type { ProjectGround } from '../../../daemon/answers/project.ts';
 import { asClusterError, ClusterError, invalid, refuse } from '../../../daemon/base/errors.ts';
 import { callOf } from '../../../daemon/commands/call.ts';
@@ -31,6 +35,7 @@ import { originPut, type TemplateOrigin } from '../schema.ts';
 import { findTemplate, templateRow, type Template } from './catalogs.ts';
 import { addressOf, convert, type Converted } from './convert.ts';
 import { generate, generatedKind, signingKey, signToken } from './generated.ts';
+import { repositoryOf } from '../../../crdt/privileges/project-claims.ts';
 
 /** The values of the last previews, by operator and project, so that an import has the plan that was shown. */
 const previewed = memoized((_node: NodeApi) => new Map<string, Variables>());
@@ -220,8 +225,17 @@ function confine(
   domains: readonly string[],
 ): void {
   const { grants, privileges, refusals } = outsideUses(node, project, file);
+  const { services, templateOrigins } = node.envView();
+  // An image that was pushed for one template is not a secret from the next.
+  const shared = [...services.values()].flatMap((one) =>
+    templateOrigins?.has(one.source) ? repositoryOf(one.image) : [],
+  );
+  const chosen: Partial<Record<GrantNeed['kind'], readonly string[]>> = {
+    domain: domains,
+    image: shared,
+  };
   const open = grants.filter(
-    ({ kind, name }) => kind !== 'port' && !(kind === 'domain' && domains.includes(name)),
+    ({ kind, name }) => kind !== 'port' && chosen[kind]?.includes(name) !== true,
   );
   if (refusals.length > 0)
     refuse(
@@ -364,7 +378,7 @@ export async function installTemplate(
     const extraPuts = [...storingPuts(context, project, values, file), originPut(project, origin)];
     const beforeWrite = (edit: Edit): Edit => ({
       ...edit,
-      message: `install ${project} from template ${given.name}`,
+      message: `project ${project}: ${hasServices(node.envView(), project) ? 'update from' : 'install'} ${given.name}`,
     });
     const answer = await applyParsed(
       context,

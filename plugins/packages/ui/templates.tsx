@@ -5,7 +5,7 @@ import { actionNotice, type Action } from '../../../daemon/ui/actions/action.ts'
 import { callApi } from '../../../daemon/ui/data/api.ts';
 import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { cluster } from '../../../daemon/ui/data/store.ts';
-import { AdminAction, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { AdminAction, AdminButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
 import { Field, optionalText, RequestForm } from '../../../daemon/ui/parts/forms.tsx';
 import { Card, Table, withNote } from '../../../daemon/ui/parts/page.tsx';
@@ -15,7 +15,7 @@ import { at, route } from '../../../daemon/ui/route.ts';
 import type { CatalogRow, TemplateRow } from '../answers.ts';
 import { Install } from './install.tsx';
 
-const shownMax = 48;
+const pageSize = 24;
 const publicCatalog = { name: 'coolify', url: 'https://github.com/coollabsio/coolify.git' };
 
 export default function Templates() {
@@ -28,6 +28,7 @@ export default function Templates() {
 }
 
 function Gallery() {
+  const shown = useSignal(pageSize);
   const { answer, problem } = useAnswer('project/templates', {}, cluster()?.newestEdit ?? null);
   if (answer.value === null)
     return problem.value ? <Problem text={problem.value} /> : <p class="muted">Loading…</p>;
@@ -52,16 +53,15 @@ function Gallery() {
     <>
       {templates.length > 0 && (
         <div class="over-list">
-          <Filter label="Search templates" hint="blog, analytics, git" />
+          <Filter label="Search templates" hint="name, category, purpose" />
           <span class="muted" role="status">
             {count(found.length, 'template')}
-            {found.length > shownMax && '; search to see the others'}
           </span>
         </div>
       )}
       {found.length > 0 && (
         <ul class="tiles templates" aria-label="Templates">
-          {found.slice(0, shownMax).map(({ name, description, category }) => (
+          {found.slice(0, shown.value).map(({ name, description, category }) => (
             <li key={name} class="card">
               <div class="tile-head">
                 <a class="name" href={at(['services', 'new'], { by: 'template', template: name })}>
@@ -74,6 +74,7 @@ function Gallery() {
           ))}
         </ul>
       )}
+      {found.length > shown.value && <Button onClick={() => (shown.value *= 4)}>Show more</Button>}
       <Card title="Catalogs" class="about" beside={add}>
         <Table
           label="Catalogs"

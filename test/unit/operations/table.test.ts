@@ -17,6 +17,7 @@ const internal = new Set([
   'project/fork-settings',
   'project/remove-fork',
   'project/start-fork',
+  'project/template-of',
   'audit/seen',
   'backup/download',
   'backup/write',

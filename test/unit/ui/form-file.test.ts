@@ -2,6 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { validateForm, fieldAt, formToYaml, formFields } from '../../../daemon/ui/add/form-file.ts';
 import type { Form } from '../../../daemon/ui/add/form-file.ts';
+import { readCompose } from '../../../crdt/compose/read.ts';
+import { ExtraFiles } from '../../../daemon/compose/extra-files.ts';
 
 const empty = Object.fromEntries(formFields.map((name) => [name, ''])) as unknown as Form;
 const form = (given: Partial<Form>): Form => ({
@@ -12,59 +14,65 @@ const form = (given: Partial<Form>): Form => ({
   ...given,
 });
 
-/** Converts the form to a file, and parses it with the same validation as the daemon. */
-function read(given: Partial<Form>, mayMove = true) {
-  const file = parseDesiredFile(formToYaml(form(given), { mayMove }), 'form');
+/** Converts the form to a Compose file, and reads that as `apply` does. */
+function read(given: Partial<Form>) {
+  const made = readCompose({
+    text: formToYaml(form(given)),
+    fileName: 'form',
+    directory: '',
+    files: new ExtraFiles([]),
+    variables: {},
+    profiles: [],
+    role: 'web',
+    mayMove: true,
+  });
+  if ('errors' in made) throw new Error(JSON.stringify(made.errors));
+  expect(made.ok.warnings).toEqual([]);
+  const file = parseDesiredFile(made.ok.text, 'form');
   if ('errors' in file) throw new Error(JSON.stringify(file.errors));
   return file.ok;
 }
 
-describe('converting the form to a file', () => {
-  test('creates one instance from a name, an image and a role', () => {
-    expect(read({}).services).toEqual([
-      { name: 'site', role: 'web', image: 'demo/site:1', count: { perRole: { min: 1, max: 1 } } },
-    ]);
+describe('converting the form to a project', () => {
+  test('needs only a name and an image', () => {
+    expect(read({}).services).toMatchObject([{ name: 'site-app', image: 'demo/site:1' }]);
   });
 
-  test('supports every field of a stateless service', () => {
+  test('supports every field of a stateless service, and keeps dollar signs', () => {
     const given = {
       port: '8080:80, 9090',
-      command: `httpd -f "two words"`,
-      env: '# level\nLEVEL=info\nMOTTO=a=b c\n',
+      command: `httpd -f "two $words"`,
+      env: '# level\nLEVEL=info\nMOTTO=a=b $c\n',
       count: '3',
       memory: '512m',
       health: '/healthz',
     };
-    expect(read(given).services[0]).toMatchObject({
+    const [service] = read(given).services;
+    expect(service).toMatchObject({
       count: { perRole: { min: 3, max: 3 } },
-      command: ['httpd', '-f', 'two words'],
-      env: { LEVEL: 'info', MOTTO: 'a=b c' },
-      ports: [
-        { name: 'http', container: 80, host: 8080, expose: 'public' },
-        { name: 'p9090', container: 9090 },
-      ],
-      publish: { http: 'cluster' },
+      command: ['httpd', '-f', 'two $words'],
+      env: { LEVEL: 'info', MOTTO: 'a=b $c' },
+      ports: [{ container: 80, host: 8080, expose: 'public' }, { container: 9090 }],
       resources: { memoryBytes: 512 << 20 },
-      health: { kind: 'http', port: 'http', path: '/healthz' },
+    });
+    expect(service?.health).toMatchObject({
+      kind: 'http',
+      port: service?.ports?.[0]?.name,
+      path: '/healthz',
     });
   });
 
-  test('creates a storage for volumes, which is exclusive if hosts can hold leases', () => {
+  test('keeps volumes in the storage of the project', () => {
     const { services, storage } = read({ data: '/var/lib/db' });
     expect(services[0]).toMatchObject({
       follows: 'site',
-      imageVolumes: true,
       mounts: { '/var/lib/db': 'volumes/var-lib-db:image' },
     });
-    expect(storage).toMatchObject([
-      { name: 'site', path: '/srv/trellis/site', driver: 'sync', isExclusive: true },
-    ]);
-    expect(read({ data: '/var/lib/db' }, false).storage?.[0]).not.toHaveProperty('isExclusive');
+    expect(storage).toMatchObject([{ name: 'site', driver: 'sync', isExclusive: true }]);
   });
 });
 
 test.each([
-  [{ name: 'My Site' }, 'name'],
   [{ image: ' ' }, 'image'],
   [{ port: '80 http' }, 'port'],
   [{ command: 'sh -c "x' }, 'command'],
@@ -80,7 +88,7 @@ test.each([
 
 test('maps the path of a validation error to its form field', () => {
   expect(fieldAt('services.site.ports[0].host')).toBe('port');
-  expect(fieldAt('storage.site.path')).toBe('data');
+  expect(fieldAt('services.app.volumes')).toBe('data');
   expect(fieldAt('services.site')).toBe('name');
   expect(fieldAt('roles.web')).toBeNull();
 });
