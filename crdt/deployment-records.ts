@@ -109,7 +109,9 @@ export function readDeployments(reader: LeafReader, project: string): readonly D
 export function recordPut({ project, result: _result, ...record }: Deployment): LeafPut {
   const pointer = slotPointer('records', project, record.number);
   // Reading fills in the empty fields.
-  const filled = Object.entries(record).filter(([, one]) => String(one || '') !== '');
+  const filled = Object.entries(record).filter(([, one]) =>
+    Array.isArray(one) ? one.length > 0 : Boolean(one),
+  );
   return { object: 'settings', pointer, value: JSON.stringify(Object.fromEntries(filled)) };
 }
 

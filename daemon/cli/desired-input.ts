@@ -17,7 +17,6 @@ import type { Params } from '../commands/client.ts';
 
 /** Maximum input file size. It allows for 8 MB of text even in UTF-16, which takes twice as much space. */
 const fileBytesMax = 17 << 20;
-/** Compose file names, in the order in which Docker Compose searches for them. */
 /** The daemon's length limit for a source name, which records the file or project that an object was applied from. */
 const sourceCharsMax = 200;
 const filesMax = 100;

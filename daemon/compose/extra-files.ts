@@ -27,9 +27,10 @@ export class ExtraFiles implements ProjectFiles {
   readonly missing = new Set<string>();
   readonly #files: ReadonlyMap<string, ExtraFile>;
   readonly #known = new Map<string, Packed>();
-  readonly #salting = new Salting();
+  readonly #salting: Salting;
 
-  constructor(files: readonly ExtraFile[]) {
+  constructor(files: readonly ExtraFile[], salt?: string) {
+    this.#salting = new Salting(salt);
     this.#files = new Map(files.map((file) => [plain(file.path), file]));
   }
 

@@ -67,6 +67,8 @@ export interface ComposeClient {
    * failing.
    */
   readonly isApplied: boolean;
+  /** The user has not seen the file, so notes name no lines. */
+  readonly isGenerated?: boolean;
   /** The host directories that an adoption imports. By default, the cluster says which the project has imported. */
   readonly imported?: readonly string[];
   readonly files: ProjectFiles & { follow(project: ProjectSalt | null): void };
@@ -409,12 +411,14 @@ class Reader {
     const { warnings: before, envFiles } = this.texts;
     const { fileName } = this.file;
     const hints = siteHints.filter(({ path }) => !names.has(path));
+    const notesOf = (all: typeof warnings): readonly string[] =>
+      this.client.isGenerated ? all.map(({ message }) => message) : warningNotes(fileName, all);
     return [
       // Remove duplicates, because `.env` can be read twice: for interpolation, and as a service's `env_file`.
-      ...new Set(warningNotes(fileName, [...before, ...warnings])),
+      ...new Set(notesOf([...before, ...warnings])),
       ...(unset.length > 0 && envFiles.length === 0 ? [noDotEnv(this.file)] : []),
       ...unreadableNotes(made.privateFiles, users),
-      ...warningNotes(fileName, hints),
+      ...notesOf(hints),
     ];
   }
 

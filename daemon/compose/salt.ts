@@ -17,8 +17,13 @@ interface NamedArchive {
 }
 
 export class Salting {
-  #salt: string | null = bytesToHex(randomBytes(saltBytes));
+  #salt: string | null;
   #names: ReadonlySet<string> = new Set();
+
+  /** `salt` is used unless the project already has one. */
+  constructor(salt = newSalt()) {
+    this.#salt = salt;
+  }
 
   /**
    * Switches to the salt that an existing project already uses for its file hashes. Null disables salting, for a daemon
@@ -44,4 +49,8 @@ export class Salting {
 export function saltIn(head: Uint8Array): string | null {
   const text = extraEntryText(entryName, head);
   return text !== null && /^[0-9a-f]{32}$/.test(text) ? text : null;
+}
+
+export function newSalt(): string {
+  return bytesToHex(randomBytes(saltBytes));
 }

@@ -1,14 +1,14 @@
 /** The map's colors, named as in the web UI's style sheet. A test checks that the two match. */
 
 const light = {
-  page: '#f5f6f8',
+  page: '#f7f8fa',
   surface: '#ffffff',
   sunken: '#eceef2',
   text: '#15181c',
   muted: '#4d5763',
   accent: '#1a5bb8',
   'on-accent': '#ffffff',
-  line: '#d3d8df',
+  line: '#dde1e7',
   ok: '#12693a',
   busy: '#1a5bb8',
   warn: '#7d4b00',
@@ -35,7 +35,7 @@ export const palettes: Readonly<Record<Theme, Palette>> = {
     muted: '#a6afbb',
     accent: '#8db6f7',
     'on-accent': '#0c1c33',
-    line: '#313842',
+    line: '#2c333c',
     ok: '#72cf90',
     busy: '#8db6f7',
     warn: '#efb95c',

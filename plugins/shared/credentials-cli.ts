@@ -1,7 +1,5 @@
 /** Runs a command that has `--credentials-file`. Credentials never appear on a command line, where other users could see them. */
-import { readFileText } from '../../daemon/cli/desired-input.ts';
-import { callOperation, printAnswer } from '../../daemon/cli/show.ts';
-import type { Run } from '../../daemon/commands/spec.ts';
+import { callOperation, printAnswer, readFileText, type Run } from '../../daemon/sdk/cli.ts';
 
 export async function run(run: Run): Promise<number> {
   const { credentialsFile, ...params } = run.params;

@@ -14,7 +14,7 @@ import type { LargeCluster } from '../page/large.ts';
 import { hourOfChanges } from './web-page-hour.ts';
 
 export interface WebPageFigures {
-  /** The times from opening the URL until the overview shows its totals. */
+  /** The times from opening the URL until the overview shows its totals, and the protection of its projects. */
   readonly overviewMs: readonly number[];
   readonly servicesMs: readonly number[];
   /** The gzipped size of everything that the first view loads. */
@@ -27,6 +27,7 @@ export interface WebPageFigures {
   readonly costPercent: readonly number[];
 }
 
+const wholeOverview = 'main:has(.totals) .projects .tile-foot .badge';
 const changesPerSecond = 2;
 const costWindowMs = 10_000;
 /** How long to wait after opening the web UI, so that its one-time cost is not measured. */
@@ -45,8 +46,8 @@ async function main(times: number): Promise<WebPageFigures> {
   const opened = { ...cluster, browser, base };
   try {
     // Warm up, so that anything initialized on first use is not measured.
-    await firstView(opened, '', '.totals');
-    const overview = await repeat(times, () => firstView(opened, '', '.totals'));
+    await firstView(opened, '', wholeOverview);
+    const overview = await repeat(times, () => firstView(opened, '', wholeOverview));
     const services = await repeat(times, () => firstView(opened, 'services', '.service-row'));
     const changeMs = await changes(opened, times * 2);
     cluster.fleet.change(changesPerSecond);

@@ -1,4 +1,4 @@
-/** A simulated cluster with 100 hosts and 1,000 services, in which instances change their status at a configurable rate. */
+/** A simulated cluster with 100 hosts and 1,000 services in 100 projects, in which instances change their status at a configurable rate. */
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { Placement } from '../../crdt/plan.ts';
 import type { LightweightHost } from './lightweight-host.ts';
@@ -6,7 +6,8 @@ import { PageWorld } from './world.ts';
 
 const hostCount = 100;
 const wholeCount = 3;
-const serviceCount = 1_000;
+const projectCount = 100;
+const servicesPerProject = 10;
 const pollIntervalMs = 500;
 
 export async function largeWorld(changesPerSecond = 2): Promise<PageWorld> {
@@ -28,15 +29,21 @@ export async function largeCluster(): Promise<LargeCluster> {
     roles: ['web'],
     startWallMs,
   });
-  await world.call('desired/apply', { text: fileOf(serviceCount), noPush: true });
+  for (let n = 0; n < projectCount; n++)
+    await world.call('desired/apply', {
+      text: fileOf(n * servicesPerProject),
+      source: `project-${n}`,
+      noPush: true,
+      noPlan: n < projectCount - 1,
+    });
   const fleet = new Fleet(world);
   world.pass(5_000);
   return { world, fleet };
 }
 
-function fileOf(count: number): string {
+function fileOf(first: number): string {
   const services = Object.fromEntries(
-    Array.from({ length: count }, (_, i) => [
+    Array.from({ length: servicesPerProject }, (_, i) => first + i).map((i) => [
       `service-${String(i).padStart(4, '0')}`,
       {
         role: 'web',
@@ -48,7 +55,7 @@ function fileOf(count: number): string {
       },
     ]),
   );
-  return JSON.stringify({ apiVersion: 'trellis/v1', roles: { web: {} }, services });
+  return JSON.stringify({ apiVersion: 'trellis/v1', services });
 }
 
 /** Simulates the instances that the plan places on the lightweight hosts. */

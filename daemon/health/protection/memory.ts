@@ -44,14 +44,13 @@ export class MemoryCheck {
     return this.#shortages(this.#byHost.get(host)!).get(owner) ?? null;
   }
 
+  readonly #reservedOn = memoized((host: PlanHost) => totalOf(this.#byHost.get(host.id)));
+
   /** Moves everything that one host runs, and returns the reason for each owner that ends up on an overfull host. */
   readonly #shortages = memoized((moving: readonly Reservation[]) => {
     const arrived = new Map<PlanHost, Reservation[]>();
     const reserved = (host: PlanHost): number =>
-      [...(this.#byHost.get(host.id) ?? []), ...(arrived.get(host) ?? [])].reduce(
-        (sum, { bytes }) => sum + bytes,
-        0,
-      );
+      this.#reservedOn(host) + totalOf(arrived.get(host));
     for (const one of moving) {
       const target = this.#targetOf(one, (host) => usableMemory(host) - reserved(host));
       if (target !== undefined) arrived.set(target, [...(arrived.get(target) ?? []), one]);
@@ -84,8 +83,15 @@ export class MemoryCheck {
         .find((one) => this.#mayTake(owner, one));
     if (isRedundant(this.#scope, owner)) return undefined;
     const refusal = serviceRefusals(this.#scope, owner);
-    return others.filter((one) => refusal(one) === null).toSorted((a, b) => free(b) - free(a))[0];
+    let best: PlanHost | undefined;
+    for (const one of others)
+      if ((best === undefined || free(one) > free(best)) && refusal(one) === null) best = one;
+    return best;
   }
+}
+
+function totalOf(reservations: readonly Reservation[] = []): number {
+  return reservations.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 /** Leases come first, because they move first. */

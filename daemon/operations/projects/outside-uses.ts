@@ -17,12 +17,16 @@ export interface OutsideUses {
   readonly refusals: readonly string[];
 }
 
+const projectKinds = ['service', 'storage', 'secret', 'site'];
+
 export function outsideUses(node: NodeApi, project: string, file: DesiredFile): OutsideUses {
   const scope = new ProjectScope([project], node.reader(envDoc(node)));
   const grants = new Map<string, GrantNeed>();
   const [privileges, refusals] = [new Set<string>(), new Set<string>()];
   for (const kind of objectKinds)
     for (const spec of specsIn(file, kind)) {
+      if (projectKinds.includes(kind) && !scope.owns(kind, spec.name))
+        refusals.add(`replace ${kind} ${spec.name}, which is not part of ${project}`);
       const own = grantSentences(kind, spec.name, grantsOf(kind, spec));
       for (const one of own) privileges.add(one);
       const leaves = objectToLeaves(kind, { ...spec, source: project });

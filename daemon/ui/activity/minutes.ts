@@ -113,6 +113,9 @@ function isAbout(row: ActivityEntry, service: string): boolean {
     });
 }
 
+/** These repeat the outcome that the edit of a deployment has, or that of an earlier one. */
+const deploymentEvents = new Set(['git.deployed', 'alert.deployment-held']);
+
 /**
  * Merges recent events and configuration changes into one list, newest first. Duplicates and routine events are left
  * out.
@@ -123,9 +126,8 @@ export function recentActivity(
   max: number,
 ): readonly MergedEntry[] {
   const rows: readonly ActivityEntry[] = [
-    // The edit of a deployment has its outcome.
     ...events.flatMap((event) =>
-      event.kind === 'git.deployed' ? [] : { ...event, what: 'event' as const, edit: null },
+      deploymentEvents.has(event.kind) ? [] : { ...event, what: 'event' as const, edit: null },
     ),
     ...edits.map((edit) => ({
       at: edit.at,

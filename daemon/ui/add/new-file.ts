@@ -122,7 +122,7 @@ export function fileNow(): UploadedFile {
 export async function findNeeds(): Promise<ProjectNeeds | null> {
   const { text, project } = fields();
   if (!isComposeText(text.peek())) return null;
-  const { needsOf } = await import('./prepare-file.ts');
+  const { needsOf } = await import('./file-needs.ts');
   return await needsOf(text.peek(), beside.peek(), project.peek().trim());
 }
 

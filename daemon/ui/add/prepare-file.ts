@@ -12,10 +12,6 @@ import type { ProjectImages } from '../../compose/file-input.ts';
 import { ClusterError } from '../../base/errors.ts';
 import type { ClientLine } from '../../answers/wire.ts';
 import type { Params } from '../client/api.ts';
-import { type ProjectNeeds } from '../../answers/project-needs.ts';
-import { projectNeeds } from '../../compose/project-needs.ts';
-import { projectTexts } from '../../compose/project-texts.ts';
-import { hasPermission, ownProjects } from '../data/permissions.ts';
 
 export interface UploadedFile {
   readonly text: string;
@@ -103,20 +99,6 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile<'de
     (path) => `${path} will start empty; upload the directory if the service needs its contents`,
   );
   return { params, notes: [...notes, ...empty], report, send, inFile };
-}
-
-export async function needsOf(
-  text: string,
-  beside: readonly ExtraFile[],
-  project: string,
-): Promise<ProjectNeeds> {
-  const files = new ExtraFiles(beside);
-  const file = { text, fileName: nameOf(''), directory: '', isPipe: true, isChosen: true };
-  const isName =
-    /^[a-z0-9][a-z0-9-]{0,38}[a-z0-9]$/.test(project) &&
-    (hasPermission('viewer') || ownProjects().includes(project));
-  const { stored } = isName ? await callApi('project/ground', { project }) : {};
-  return projectNeeds(files, projectTexts(files, file, {}), Object.keys(stored?.variables ?? {}));
 }
 
 /** The chunk size, chosen so that a base64-encoded chunk and its JSON wrapper fit in one request. */

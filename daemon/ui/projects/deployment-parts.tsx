@@ -31,7 +31,7 @@ export function titleOf({ trigger, commit, message, number }: DeploymentSummary)
   if (trigger === 'rollback')
     return commit === null ? 'Rollback' : `Rollback to commit ${commit.slice(0, 8)}`;
   if (trigger === 'apply') return number === 1 ? 'First deployment' : 'Updated the Compose file';
-  return capitalizeMessage(message.replace(/^project [^\s:]+: /, ''));
+  return capitalizeMessage(message);
 }
 
 export function personOf({ trigger, author, operator }: DeploymentSummary): string {

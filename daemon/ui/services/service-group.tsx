@@ -1,11 +1,11 @@
 /** One collapsible project in the service list. The browser remembers which projects are collapsed. */
 import type { ComponentChildren } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
 import type { LiveService } from '../../answers/live.ts';
 import { missingPermission, hasPermission } from '../data/permissions.ts';
 import { store, cluster } from '../data/store.ts';
 import { Badge, WorkBadge, StatusIcon, Reason } from '../parts/status.tsx';
 import { DataTable, Row, Card } from '../parts/page.tsx';
+import { useGradual } from '../parts/gradual.ts';
 import { Marks } from '../parts/marks.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
 import { shownCondition, toneOfWork } from '../parts/tone.ts';
@@ -45,7 +45,7 @@ export function ServiceGroup({ source, services, found, isOnly, isFiltered }: Se
       columns={serviceColumns}
       class="services"
     >
-      {services.slice(0, useGradual(services.length)).map((name) => (
+      {services.slice(0, useGradual(services.length, rowsAtOnce)).map((name) => (
         <ServiceRow key={name} name={name} isApart={source === null} />
       ))}
     </DataTable>
@@ -152,18 +152,6 @@ function keep(source: string, isFolded: boolean): void {
 
 /** The batch size: enough rows to fill a screen, but few enough to render in one frame. */
 const rowsAtOnce = 80;
-
-/** Returns how many of `count` rows to render in this frame. A long list grows in batches to keep the page responsive. */
-function useGradual(count: number): number {
-  const [drawn, setDrawn] = useState(rowsAtOnce);
-  useEffect(() => {
-    // If the list shrinks, render it in batches again when it grows back.
-    const next = Math.min(drawn + rowsAtOnce, Math.max(count, rowsAtOnce));
-    const frame = requestAnimationFrame(() => setDrawn(next));
-    return () => cancelAnimationFrame(frame);
-  }, [drawn, count]);
-  return drawn;
-}
 
 /** The number of instance markers that fit in the column. */
 const marksMax = 10;

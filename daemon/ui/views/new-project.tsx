@@ -21,7 +21,8 @@ const own: readonly ProjectSource[] = [
   },
 ];
 
-const sources = [...pluginPages.flatMap(({ inNewProject }) => inNewProject ?? [])]
+const sources = pluginPages
+  .flatMap(({ inNewProject }) => inNewProject ?? [])
   .toSorted((a, b) => a.by.localeCompare(b.by))
   .concat(own)
   .map((source) => ({ ...source, View: lazy(source.load) }));

@@ -6,8 +6,9 @@ import { store } from '../data/store.ts';
 import { addKeys } from '../keys.ts';
 import { Choice, choicesOf, Filter as Words, NameChoice } from '../parts/filters.tsx';
 import { lazy } from '../parts/lazy.tsx';
+import { useGradual } from '../parts/gradual.ts';
 import { statusLabel } from '../parts/tone.ts';
-import { at, go, route, setQuery } from '../route.ts';
+import { go, route, setQuery } from '../route.ts';
 import {
   filterNames,
   filterOf,
@@ -55,6 +56,8 @@ function List() {
   );
 }
 
+const groupsAtOnce = 12;
+
 function Groups({ filter }: { readonly filter: Filter }) {
   const found = store.services.all().filter((service) => matchesFilter(service, filter));
   const wanted = arrange(found);
@@ -70,6 +73,7 @@ function Groups({ filter }: { readonly filter: Filter }) {
     sorted.value++;
   };
   const shownGroups = groups.filter(({ services }) => !isFiltered || services.length > 0);
+  const drawn = useGradual(shownGroups.length, groupsAtOnce);
   if (shownGroups.length === 0) return <p class="muted">No services match the filters.</p>;
   return (
     <>
@@ -81,7 +85,7 @@ function Groups({ filter }: { readonly filter: Filter }) {
           </>
         )}
       </p>
-      {shownGroups.map(({ source, services }) => (
+      {shownGroups.slice(0, drawn).map(({ source, services }) => (
         <ServiceGroup
           key={source ?? 'wrong'}
           source={source}

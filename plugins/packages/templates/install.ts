@@ -20,6 +20,7 @@ import {
 import type { ProjectGround } from '../../../daemon/answers/project.ts';
 import { asClusterError, ClusterError, invalid, refuse } from '../../../daemon/base/errors.ts';
 import { callOf } from '../../../daemon/commands/call.ts';
+import { newSalt } from '../../../daemon/compose/salt.ts';
 import { ExtraFiles } from '../../../daemon/compose/extra-files.ts';
 import { readProject, type ComposeClient } from '../../../daemon/compose/read-project.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -37,9 +38,36 @@ import { addressOf, convert, type Converted } from './convert.ts';
 import { generate, generatedKind, signingKey, signToken } from './generated.ts';
 import { repositoryOf } from '../../../crdt/privileges/project-claims.ts';
 
-/** The values of the last previews, by operator and project, so that an import has the plan that was shown. */
-const previewed = memoized((_node: NodeApi) => new Map<string, Variables>());
+/** The random inputs of a plan: the generated values, and the salt of the template's files. */
+interface RandomInputs {
+  readonly generated: Variables;
+  readonly salt: string;
+}
+
+/** The inputs of the last previews, by operator and project, so that an import has the plan that was shown. */
+const previewed = memoized((_node: NodeApi) => new Map<string, RandomInputs>());
 const previewsMax = 100;
+
+function randomInputs(
+  context: OperationContext,
+  given: Given,
+  project: string,
+  { defaults }: Converted,
+): RandomInputs {
+  const [all, key] = [previewed(nodeOf(context)), `${context.caller.session?.operator} ${project}`];
+  const names = [...defaults.keys()].filter((name) =>
+    ['secret', 'user'].includes(generatedKind(name) ?? ''),
+  );
+  const earlier = all.get(key);
+  const inputs = {
+    generated: { ...generate(names), ...earlier?.generated },
+    salt: earlier?.salt ?? newSalt(),
+  };
+  all.delete(key);
+  if (given.dryRun) all.set(key, inputs);
+  if (all.size > previewsMax) all.delete(all.keys().next().value!);
+  return inputs;
+}
 
 function projectFor(template: string): string {
   return plainName(template.split('/')[1]!).slice(0, 40).replace(/-+$/, '');
@@ -166,12 +194,12 @@ function withDomains({ routes, defaults }: Converted, { domains, tls }: Template
 
 /** Returns the values that are new to the cluster: those that the caller has set, and generated ones. */
 function chooseValues(
-  context: OperationContext,
+  node: NodeApi,
   given: Given,
   project: string,
   converted: Converted,
+  generated: Variables,
 ): Variables {
-  const node = nodeOf(context);
   const file = readAllVariables(
     [{ fileName: '--env-file', text: textOf('--env-file', given.envFile) }],
     {},
@@ -200,13 +228,7 @@ function chooseValues(
       `${given.name} needs a value for ${listed(required, 20)}`,
       'give each with --set NAME=VALUE',
     );
-  const [all, key] = [previewed(node), `${context.caller.session?.operator} ${project}`];
-  const random = open.filter((name) => ['secret', 'user'].includes(generatedKind(name) ?? ''));
-  const generated = { ...generate(random), ...all.get(key) };
-  all.delete(key);
-  if (given.dryRun) all.set(key, generated);
-  if (all.size > previewsMax) all.delete(all.keys().next().value!);
-  for (const name of random) values[name] = generated[name]!;
+  for (const name of open) if (Object.hasOwn(generated, name)) values[name] = generated[name]!;
   for (const name of converted.defaults.keys()) {
     if (generatedKind(name) !== 'token' || values[name]) continue;
     if (values[signingKey]) values[name] = signToken(name, values[signingKey]);
@@ -303,12 +325,13 @@ function clientOf(
   converted: Converted,
   values: Variables,
   addresses: Variables,
-): ComposeClient & { readonly files: ExtraFiles } {
+): Omit<ComposeClient, 'files'> {
   const node = nodeOf(context);
   const kept = storedNames(node, project, converted).filter((name) => !Object.hasOwn(values, name));
   const call: ComposeClient['call'] = async (operation, params) => {
     const answer = await context.remote(node.self.host, callOf(operation, params));
-    const { stored } = answer as ProjectGround;
+    const ground = answer as ProjectGround;
+    const { stored } = ground;
     if (operation !== 'project/ground' || stored === undefined) return answer;
     const variables = Object.fromEntries(
       kept.map((name) => [name, stored.variables[name] ?? null]),
@@ -316,7 +339,7 @@ function clientOf(
     const secrets = stored.secrets.filter(
       (name) => !Object.hasOwn(values, name.slice(project.length + 1)),
     );
-    return { ...answer, stored: { ...stored, variables, secrets } };
+    return { ...ground, stored: { ...stored, variables, secrets } };
   };
   const names = Object.keys(values).filter((name) => values[name] !== '');
   const { secret = [], plain = [] } = Object.groupBy(names, (name) =>
@@ -326,7 +349,7 @@ function clientOf(
   return {
     params: { project, role, beginOn, empty, env, secret, plain },
     isApplied: true,
-    files: new ExtraFiles(converted.files),
+    isGenerated: true,
     variables: { ...values, ...addresses },
     call,
     placeOf: () => ({ project: { directory: null, services: [], isOthers: false }, refusal: null }),
@@ -344,8 +367,10 @@ export async function installTemplate(
   refuseOtherProject(node, given, project, template);
   const origin = chooseDomains(given, converted, originOf(node, project, template));
   const { variables, sites } = withDomains(converted, origin);
-  const values = chooseValues(context, given, project, converted);
-  const client = clientOf(context, given, project, converted, values, variables);
+  const { generated, salt } = randomInputs(context, given, project, converted);
+  const values = chooseValues(node, given, project, converted, generated);
+  const files = new ExtraFiles(converted.files, salt);
+  const client = { ...clientOf(context, given, project, converted, values, variables), files };
   const text = JSON.stringify(converted.compose, null, 1);
   const more = [{ fileName: given.name, text: JSON.stringify({ 'x-trellis': { sites } }) }];
   const source = { text, more, fileName: given.name, directory: '', isPipe: true, isChosen: false };
@@ -374,24 +399,23 @@ export async function installTemplate(
     const file = await parse(context, node, params);
     confine(node, given, project, file, Object.keys(sites));
     if (!given.dryRun)
-      for (const archive of client.files.packed.values()) await context.blobs.put(archive);
+      for (const archive of files.packed.values()) await context.blobs.put(archive);
     const extraPuts = [...storingPuts(context, project, values, file), originPut(project, origin)];
     const beforeWrite = (edit: Edit): Edit => ({
       ...edit,
-      message: `project ${project}: ${hasServices(node.envView(), project) ? 'update from' : 'install'} ${given.name}`,
+      message: hasServices(node.envView(), project)
+        ? `update ${project} from ${given.name}`
+        : `install ${given.name} as ${project}`,
     });
     const answer = await applyParsed(
       context,
       { ...params, extraPuts },
       { file, was: undefined, beforeWrite },
     );
-    const notes = made.notes.map((note) =>
-      note.replace(`${given.name}, line `, '\0').replace(/^\0\d+: /, ''),
-    );
     const withdrawn = template.isIgnored
       ? [`the authors of the catalog have withdrawn ${given.name}`]
       : [];
-    const warnings = [...new Set([...withdrawn, ...notes, ...answer.plan!.warnings])];
+    const warnings = [...new Set([...withdrawn, ...made.notes, ...answer.plan!.warnings])];
     return { ...answer, ...made.report!(answer), plan: { ...answer.plan!, warnings } };
   } catch (error) {
     throw withoutLines(made.inFile!(error));

@@ -71,13 +71,7 @@ interface FormProps {
 
 function Form({ details, isUpdate, begin, name, fault }: FormProps) {
   const [plan, project] = [useMemo(() => new FilePlan(), []), name.value.trim()];
-  if (!forms.has(begin)) forms.set(begin, { values: signal({}), generated: new Map() });
-  const { values, generated } = forms.get(begin)!;
-  const needs = details.variables.map((need) => {
-    if (need.state === 'generated' && !generated.has(need.name))
-      generated.set(need.name, need.value);
-    return need.state === 'generated' ? { ...need, value: generated.get(need.name)! } : need;
-  });
+  const { needs, values } = variablesOf(begin, details);
   const [role, tls, privileged] = [
     draft(`${begin}role`),
     draft(`${begin}tls`, details.tls ?? 'acme'),
@@ -98,14 +92,8 @@ function Form({ details, isUpdate, begin, name, fault }: FormProps) {
     tls: tls.value === 'off' ? ('off' as const) : ('acme' as const),
     privileged: privileged.value,
   };
-  const prepared: PreparedFile = {
-    operation: 'package/import',
-    params,
-    notes: [],
-    report: (answer) => answer as ProjectReport,
-  };
   const of = JSON.stringify(params);
-  const look = (): void => void plan.look(of, () => Promise.resolve(prepared));
+  const look = (): void => void plan.look(of, () => Promise.resolve(importOf(params)));
   const not =
     fault ??
     (domains[0]?.text.value.trim() === '' ? 'Enter a domain' : undefined) ??
@@ -122,15 +110,7 @@ function Form({ details, isUpdate, begin, name, fault }: FormProps) {
         class="about"
         beside={<a href={at(['services', 'new'], { by: 'template' })}>All templates</a>}
       >
-        <p>
-          {details.description}{' '}
-          {details.url && (
-            <a href={details.url} target="_blank" rel="noreferrer">
-              Documentation
-            </a>
-          )}
-        </p>
-        <p class="muted">Runs {details.images.join(', ')}</p>
+        <About details={details} />
         <div class="fields">
           {!isUpdate && <Field label="Project" text={name} fault={fault} />}
           {!isUpdate && <RoleField role={role} />}
@@ -146,15 +126,9 @@ function Form({ details, isUpdate, begin, name, fault }: FormProps) {
         />
       )}
       <PlanPart
-        {...{
-          plan,
-          of,
-          look,
-          not,
-          forget,
-          title: `Install ${project}`,
-          done: `Starting ${project}`,
-        }}
+        {...{ plan, of, look, not, forget }}
+        title={`Install ${project}`}
+        done={`Starting ${project}`}
         leave={() => go(at(['projects', project]))}
       />
     </form>
@@ -177,4 +151,40 @@ function Domains({
       fault={domainFault(text.value)}
     />
   ));
+}
+
+function variablesOf(begin: string, details: TemplateDetails) {
+  if (!forms.has(begin)) forms.set(begin, { values: signal({}), generated: new Map() });
+  const { values, generated } = forms.get(begin)!;
+  const needs = details.variables.map((need) => {
+    if (need.state === 'generated' && !generated.has(need.name))
+      generated.set(need.name, need.value);
+    return need.state === 'generated' ? { ...need, value: generated.get(need.name)! } : need;
+  });
+  return { needs, values };
+}
+
+function About({ details }: { readonly details: TemplateDetails }) {
+  return (
+    <>
+      <p>
+        {details.description}{' '}
+        {details.url && (
+          <a href={details.url} target="_blank" rel="noreferrer">
+            Documentation
+          </a>
+        )}
+      </p>
+      <p class="muted">Runs {details.images.join(', ')}</p>
+    </>
+  );
+}
+
+function importOf(params: PreparedFile['params']): PreparedFile {
+  return {
+    operation: 'package/import',
+    params,
+    notes: [],
+    report: (answer) => answer as ProjectReport,
+  };
 }

@@ -42,13 +42,6 @@ function Gallery() {
     category,
     ...tags,
   ]).toSorted((a, b) => rankOf(a) - rankOf(b));
-  const add = (
-    <AdminButton
-      label="Add catalog…"
-      class={catalogs.length === 0 ? 'main' : ''}
-      opens={<CatalogDialog isFirst={catalogs.length === 0} />}
-    />
-  );
   return (
     <>
       {templates.length > 0 && (
@@ -75,27 +68,40 @@ function Gallery() {
         </ul>
       )}
       {found.length > shown.value && <Button onClick={() => (shown.value *= 4)}>Show more</Button>}
-      <Card title="Catalogs" class="about" beside={add}>
-        <Table
-          label="Catalogs"
-          rows={catalogs}
-          by="name"
-          empty="A catalog is a Git repository of templates, such as the one that Coolify publishes. Trellis contacts none until an admin adds it."
-        >
-          {(row) => ({
-            Catalog: withNote(<b>{row.name}</b>, row.url),
-            Details: row.problem ?? count(row.count, 'template'),
-            Commit: <Commit of={row.commit} />,
-            Actions: (
-              <div class="buttons">
-                <AdminButton label="Update…" opens={<CatalogDialog known={row} />} />
-                <AdminAction label="Remove…" {...removal(row)} />
-              </div>
-            ),
-          })}
-        </Table>
-      </Card>
+      <Catalogs catalogs={catalogs} />
     </>
+  );
+}
+
+function Catalogs({ catalogs }: { readonly catalogs: readonly CatalogRow[] }) {
+  const add = (
+    <AdminButton
+      label="Add catalog…"
+      class={catalogs.length === 0 ? 'main' : ''}
+      opens={<CatalogDialog isFirst={catalogs.length === 0} />}
+    />
+  );
+  return (
+    <Card title="Catalogs" class="about" beside={add}>
+      <Table
+        label="Catalogs"
+        rows={catalogs}
+        by="name"
+        empty="A catalog is a Git repository of templates, such as the one that Coolify publishes. Trellis contacts none until an admin adds it."
+      >
+        {(row) => ({
+          Catalog: withNote(<b>{row.name}</b>, row.url),
+          Details: row.problem ?? count(row.count, 'template'),
+          Commit: <Commit of={row.commit} />,
+          Actions: (
+            <div class="buttons">
+              <AdminButton label="Update…" opens={<CatalogDialog known={row} />} />
+              <AdminAction label="Remove…" {...removal(row)} />
+            </div>
+          ),
+        })}
+      </Table>
+    </Card>
   );
 }
 

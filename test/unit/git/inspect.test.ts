@@ -64,7 +64,7 @@ services:
     'MAIL_PASSWORD missing secret',
     'MODE default fast',
     'PORT default 8080',
-    'PW missing secret',
+    'PW required secret',
     'SESSION_SECRET required secret',
     'SHOP_NAME missing',
   ]);

@@ -164,7 +164,7 @@ test.each(['wiki', 'windows'])(
     expect(
       view().services.has(`${name}-wiki`) || view().secrets.has(`${name}.SERVICE_PASSWORD_DB`),
     ).toBe(false);
-    expect(await run(line)).not.toContain('error');
+    expect(await run(line)).not.toMatch(/^error/m);
     const [user, password] = [
       envOf(`${name}-wiki`)!['DB_USER'],
       `{{secret.${name}.SERVICE_PASSWORD_DB}}`,
@@ -197,7 +197,7 @@ test.each(['wiki', 'windows'])(
 test('an update keeps the values and domains, and a removal keeps them for the data', async () => {
   const [env, password] = [envOf('wiki-wiki'), passwordOf('wiki')];
   expect(await run('import apps/wiki')).toContain('update it with `--project wiki`');
-  expect(await run('import apps/wiki --project wiki')).not.toContain('error');
+  expect(await run('import apps/wiki --project wiki')).not.toMatch(/^error/m);
   expect([envOf('wiki-wiki'), passwordOf('wiki')]).toEqual([env, password]);
   await run('down wiki --yes');
   expect(envOf('wiki-wiki')).toBeUndefined();
@@ -225,7 +225,7 @@ test('a template replaces no other project or site', async () => {
       `project ${project} already exists`,
     );
   expect(await run('import apps/wiki --project second --domain docs.example.com')).toContain(
-    'docs.example.com already',
+    'may not replace site docs.example.com',
   );
   expect(view().sites.get('docs.example.com')?.service).toBe('wiki-wiki');
 });

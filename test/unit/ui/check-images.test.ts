@@ -6,7 +6,10 @@ import { FakeStorage } from './fake-storage.ts';
 const real = { fetch };
 for (const name of ['sessionStorage', 'localStorage'])
   Object.defineProperty(globalThis, name, { value: new FakeStorage(), configurable: true });
-Object.defineProperty(globalThis, 'location', { value: { pathname: '/ui/' }, configurable: true });
+Object.defineProperty(globalThis, 'location', {
+  value: { pathname: '/ui/' },
+  configurable: true,
+});
 const { checkImages } = await import('../../../daemon/ui/add/prepare-file.ts');
 
 const asked: unknown[] = [];
@@ -48,6 +51,6 @@ test('accepts a file with builds if the images exist or can be pulled, and other
   expect(asked).toEqual([['r.test/api:1']]);
   const missing = [...known, build('shop-job', false), build('demo/none:1', true)];
   await expect(checkImages({ builds: missing, looks: new Map() })).rejects.toThrow(
-    'of-shop-job, of-demo/none:1 must be built, but the web UI cannot build images; run `trellis apply`',
+    'of-shop-job, of-demo/none:1 must be built, but the web UI cannot build images; deploy the project from a Git repository, or run `trellis apply`',
   );
 });

@@ -40,7 +40,7 @@ test.each([
   ['scale sit', ['Scale site']],
   ['drain h1', ['Drain h1']],
   ['undrain h2', ['Undrain h2']],
-  ['add service', ['Add service']],
+  ['add service', ['New project']],
   ['invite', ['Invite host']],
   ['start wiki', ['Start wiki']],
   ['stop shop', ['Stop project shop.yaml']],

@@ -29,8 +29,8 @@ describe('pasting into the new-service form', () => {
   test('warns about flags that have no form field', () => {
     const { notes } = pastedForm('docker run -v /etc/app:/etc/app --cap-add NET_ADMIN a') ?? {};
     expect(notes).toEqual([
-      '`cap_add` is not supported by this form; use “From a file” instead',
-      '`/etc/app:/etc/app` is not supported by this form; use “From a file” instead',
+      '`cap_add` is not supported by this form; use “Compose file” instead',
+      '`/etc/app:/etc/app` is not supported by this form; use “Compose file” instead',
     ]);
     expect(pastedForm('docker run a; docker run b')?.notes).toHaveLength(1);
   });
