@@ -84,7 +84,7 @@ export default section('desired state', {
     examples: ['trellis git inspect shop https://example.com/team/shop.git'],
     answer: typed<GitInspection>(),
     view: inspectionText,
-    handler: () => import('../shared/credentials-cli.ts'),
+    handler: () => import('../../daemon/cli/handlers/credentials.ts'),
   }),
   'git add': command({
     summary: 'Deploy a Compose project from a Git repository, now and after every push',
@@ -132,7 +132,7 @@ export default section('desired state', {
       data.needsKey
         ? `Add this read-only deploy key to the repository, and then run \`trellis git sync ${data.project}\`:\n${data.deployKey}`
         : stateLine(data),
-    handler: () => import('../shared/credentials-cli.ts'),
+    handler: () => import('../../daemon/cli/handlers/credentials.ts'),
   }),
   'git ls': command({
     summary: 'List the projects that are deployed from Git, with their commits and problems',

@@ -90,7 +90,7 @@ export default section('desired state', {
     audited: ['name', 'branch', 'path'],
     answer: typed<CatalogRow>(),
     view: catalogText,
-    handler: () => import('../shared/credentials-cli.ts'),
+    handler: () => import('../../daemon/cli/handlers/credentials.ts'),
   }),
   'project templates': command({
     summary: "List the templates of all catalogs, or show one's variables",

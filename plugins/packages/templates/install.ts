@@ -330,8 +330,7 @@ function clientOf(
   const kept = storedNames(node, project, converted).filter((name) => !Object.hasOwn(values, name));
   const call: ComposeClient['call'] = async (operation, params) => {
     const answer = await context.remote(node.self.host, callOf(operation, params));
-    const ground = answer as ProjectGround;
-    const { stored } = ground;
+    const { stored } = answer as ProjectGround;
     if (operation !== 'project/ground' || stored === undefined) return answer;
     const variables = Object.fromEntries(
       kept.map((name) => [name, stored.variables[name] ?? null]),
@@ -339,7 +338,7 @@ function clientOf(
     const secrets = stored.secrets.filter(
       (name) => !Object.hasOwn(values, name.slice(project.length + 1)),
     );
-    return { ...ground, stored: { ...stored, variables, secrets } };
+    return Object.assign({}, answer, { stored: { ...stored, variables, secrets } });
   };
   const names = Object.keys(values).filter((name) => values[name] !== '');
   const { secret = [], plain = [] } = Object.groupBy(names, (name) =>

@@ -180,7 +180,7 @@ function About({ details }: { readonly details: TemplateDetails }) {
   );
 }
 
-function importOf(params: PreparedFile['params']): PreparedFile {
+function importOf(params: PreparedFile<'package/import'>['params']): PreparedFile {
   return {
     operation: 'package/import',
     params,

@@ -12,7 +12,7 @@ import { Card, Table, withNote } from '../../../daemon/ui/parts/page.tsx';
 import { Problem } from '../../../daemon/ui/parts/status.tsx';
 import { Commit } from '../../../daemon/ui/projects/deployment-parts.tsx';
 import { at, route } from '../../../daemon/ui/route.ts';
-import type { CatalogRow, TemplateRow } from '../answers.ts';
+import type { CatalogRow, TemplateList, TemplateRow } from '../answers.ts';
 import { Install } from './install.tsx';
 
 const pageSize = 24;
@@ -73,7 +73,7 @@ function Gallery() {
   );
 }
 
-function Catalogs({ catalogs }: { readonly catalogs: readonly CatalogRow[] }) {
+function Catalogs({ catalogs }: Pick<TemplateList, 'catalogs'>) {
   const add = (
     <AdminButton
       label="Add catalog…"

@@ -1,5 +1,7 @@
 /** Runs a command that has `--credentials-file`. Credentials never appear on a command line, where other users could see them. */
-import { callOperation, printAnswer, readFileText, type Run } from '../../daemon/sdk/cli.ts';
+import type { Run } from '../../commands/spec.ts';
+import { readFileText } from '../desired-input.ts';
+import { callOperation, printAnswer } from '../show.ts';
 
 export async function run(run: Run): Promise<number> {
   const { credentialsFile, ...params } = run.params;
