@@ -1,6 +1,7 @@
 /** The fact in which a member lists the quarantined machines that report to it. */
 import { z } from 'zod';
 import { isOnline, type HostView } from '../../crdt/model.ts';
+import { derived } from '../../crdt/memoized.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
@@ -30,23 +31,17 @@ const factSchema = z.object({
 export const clonesTopic = defineFact('clones', factSchema);
 type Fact = FactOf<typeof clonesTopic>;
 
-/** The node replaces its list of hosts after every change, so the list serves as the key of the cache. */
-const known = new WeakMap<object, readonly Fact[]>();
-
 /** Returns the facts of the witnesses that are running. A daemon that restarts does not withdraw its earlier fact. */
-function currentFacts(node: NodeApi): readonly Fact[] {
-  const hosts = node.hosts();
-  const facts =
-    known.get(hosts) ??
+const currentFacts = derived(
+  (node: NodeApi) => [node.hosts(), node.facts(clonesTopic), node.facts(hostTopic)],
+  (node): readonly Fact[] =>
     node.facts(clonesTopic).flatMap(({ owner, value, run }) => {
       const isCurrent =
         run === node.fact(hostTopic, owner)?.run &&
-        hosts.some((host) => host.node === owner && isOnline(host));
+        node.hosts().some((host) => host.node === owner && isOnline(host));
       return isCurrent ? value : [];
-    });
-  known.set(hosts, facts);
-  return facts;
-}
+    }),
+);
 
 /** Lists the machines that claim a host's identity and that no operator has confirmed. */
 export function sightingsOf(node: NodeApi, host: HostView): readonly Sighting[] {

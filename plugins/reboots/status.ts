@@ -1,7 +1,7 @@
 /** Derives each host's reboots and alarms from the configuration and the ledgers that the witnesses publish. */
 import { z } from 'zod';
 import { firstLevel } from '../../crdt/levels.ts';
-import { memoized } from '../../crdt/memoized.ts';
+import { derived, memoized } from '../../crdt/memoized.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { ackSchema, entriesSchema, noAck, type Ack } from './protocol/records.ts';
@@ -68,16 +68,11 @@ const hostsWithVolatile = memoized((inputs: PlanInputs): ReadonlySet<string> => 
   return new Set(inputs.hosts.filter(({ roles }) => roles.some(hasVolatile)).map(({ id }) => id));
 });
 
-/** The node replaces its list of hosts after every change, so the list serves as the key of the cache. */
-const known = new WeakMap<object, ReadonlyMap<string, BootStatus>>();
-
 /** Returns the status of the hosts about which some witness has published an entry, by host ID. */
-export function bootStatuses(node: NodeApi): ReadonlyMap<string, BootStatus> {
-  const hosts = node.hosts();
-  const statuses = known.get(hosts) ?? collect(node);
-  known.set(hosts, statuses);
-  return statuses;
-}
+export const bootStatuses = derived(
+  (node: NodeApi) => [node.hosts(), node.facts(bootsTopic), node.envView(), node.committedPlan()],
+  collect,
+);
 
 export function bootStatus(node: NodeApi, host: HostView): BootStatus {
   return bootStatuses(node).get(host.id) ?? statusOf(node, host, [], null);

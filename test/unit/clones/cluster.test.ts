@@ -23,6 +23,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { eventually } from '../../await.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { levelPut } from '../../../crdt/levels.ts';
 import { readMachine } from '../../../daemon/store/machine-file.ts';
 import { Timers } from '../../../plugins/timers.ts';
@@ -200,15 +201,24 @@ test('a member that is named as a duplicate quarantines itself only once it has 
   await eventually(() => calls.length === 1, { withinMs: 10_000 });
 });
 
-test('the checks read the facts once, not once for each host', () => {
+test('a report is seen although no host has changed', async () => {
   const hosts = node.hosts();
   node.hosts = () => hosts;
-  const facts = node.facts.bind(node);
+  expect(await labelsOfH3()).toEqual([]);
+  report('m1');
+  expect(await labelsOfH3()).toEqual(['clone detected']);
+});
+
+test('the checks examine a report once, not once for each host', () => {
+  report('m1');
+  const [hosts, facts, fact] = [node.hosts(), node.facts.bind(node), node.fact.bind(node)];
+  const lists = new Map([clonesTopic, hostTopic].map((topic) => [topic, facts(topic)]));
   let reads = 0;
-  node.facts = (topic) => {
-    reads++;
-    return facts(topic);
-  };
+  Object.assign(node, {
+    hosts: () => hosts,
+    facts: (topic: never) => lists.get(topic) ?? facts(topic),
+    fact: (topic: never, owner: NodeId) => (reads++, fact(topic, owner)),
+  });
   for (const check of hooks.checks ?? []) check.find(node, 0);
   expect(reads).toBe(1);
 });

@@ -24,6 +24,17 @@ describe('a reboot', () => {
     expect([await cluster.alerts(), await cluster.notes('h2')]).toEqual([[], []]);
   });
 
+  it('and its acknowledgment are seen although no host has changed', async () => {
+    const cluster = await BootCluster.create(3);
+    const hosts = cluster.node.hosts();
+    cluster.node.hosts = () => hosts;
+    expect(await cluster.notes('h2')).toEqual([]);
+    await cluster.boot('h2');
+    expect(await cluster.notes('h2')).toEqual(['rebooted']);
+    await cluster.run('host/ack', { host: 'h2' });
+    expect(await cluster.notes('h2')).toEqual([]);
+  });
+
   it('of a host with volatile secrets is an alert until it is acknowledged', async () => {
     const cluster = await BootCluster.create(3, 'volatile');
     await cluster.boot('h2', { isClean: true });
