@@ -133,12 +133,14 @@ describe.each([
     await keyboard.press('Control+k');
     await keyboard.type('add service');
     await keyboard.press('Enter');
+    await keyboard.use(/^Docker image/);
     await keyboard.reach(/^Name/);
     await keyboard.type('shelf');
     await keyboard.reach(/^Image/);
     await keyboard.type('demo/shelf:1');
-    await keyboard.reach(/^Role/);
+    await keyboard.reach(/^Run on the hosts with role/);
     await keyboard.type('web');
+    await keyboard.reach(/^Port/);
     await keyboard.press('Enter');
     await keyboard.page.getByRole('button', { name: /^Apply/, disabled: false }).waitFor();
     await keyboard.use(/^Apply/);

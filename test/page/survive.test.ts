@@ -103,6 +103,7 @@ test('clears all form input on logout, including the copy in memory', async () =
   await page.getByRole('button', { name: 'Log in' }).click();
   await page.getByRole('link', { name: 'Projects' }).click();
   await page.getByRole('link', { name: 'New project' }).click();
+  await page.getByRole('link', { name: 'Compose file' }).click();
   expect(await editorText(file)).toBe('');
 });
 
