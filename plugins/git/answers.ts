@@ -30,6 +30,9 @@ export interface GitRow {
   readonly warnings: readonly string[];
   /** The public key to add to the repository, if Trellis has generated one. */
   readonly deployKey: string | null;
+  /** How often the repository is polled. */
+  readonly intervalMs?: number;
+  readonly hasWebhook?: boolean;
 }
 
 export interface GitAdded extends GitRow {

@@ -153,7 +153,7 @@ export default section('desired state', {
     view: requestText,
   }),
   'git pause': command({
-    summary: 'Stop deploying new commits of a project until `trellis git resume`',
+    summary: 'Cancel a build, and deploy no new commits until `trellis git resume`',
     ...ofProject,
     examples: ['trellis git pause shop'],
     answer: typed<GitRow>(),

@@ -45,6 +45,8 @@ export class Poller implements GitDirectories {
   readonly #work = new Map<string, Work>();
   readonly #pushes = new Map<string, string>();
   readonly #builds = new Limiter(buildsMax);
+  /** Cancels the fetch and the build of a project. */
+  readonly #building = new Map<string, AbortController>();
   #cancelTimer = (): void => {};
 
   constructor(context: HostContext) {
@@ -78,6 +80,7 @@ export class Poller implements GitDirectories {
     const [node, { clock, timers }] = [this.#node, this.#context];
     const all = gitProjects(node);
     if (all.length + this.#turns.size === 0 || timers.stopped.aborted) return;
+    this.#cancelUnwanted();
     const isDeployer = deployerOf(node)?.id === node.self.host;
     const active = all.filter((git) => isDeployer && holdOf(node.envView(), git) === null);
     for (const [project, { isRunning }] of this.#turns)
@@ -103,6 +106,16 @@ export class Poller implements GitDirectories {
     this.#cancelTimer();
     if (nextMs < Infinity)
       this.#cancelTimer = timers.after(Math.max(1_000, nextMs - nowMs), () => this.#schedule());
+  }
+
+  /** A pause or a removal ends a build, but not a deployment that has already changed the project. */
+  #cancelUnwanted(): void {
+    for (const [project, build] of this.#building) {
+      const git = this.#node.envView().gitProjects?.get(project);
+      const reason = git === undefined ? 'its repository was removed' : git.paused;
+      if (reason !== null && openDeployment(this.#node, project)?.trigger !== 'git')
+        build.abort(new BadCommit(`the build was canceled, because ${reason}`));
+    }
   }
 
   async #run(git: GitProject, turn: Turn): Promise<void> {
@@ -187,11 +200,14 @@ export class Poller implements GitDirectories {
       log.write(`${verb} commit ${shortCommit(commit)}`);
       this.#step(project, request, `${verb} commit ${shortCommit(commit)}`);
     };
+    const build = new AbortController();
+    const either = AbortSignal.any([signal, build.signal]);
+    this.#building.set(project, build);
     try {
       await log.send({ isNew: true, isQueued: true, commit, request });
       step('fetching');
       await this.#builds.run(async () => {
-        const remote = new Remote(options);
+        const remote = new Remote({ ...options, signal: either });
         commit = await remote.checkOut(directory, head);
         step('building and applying');
         await log.send({ isQueued: false, commit, ...remote.lastCommit });
@@ -199,9 +215,18 @@ export class Poller implements GitDirectories {
         const stateDir = store.pluginDir('git');
         const isRehearsed = request.endsWith(rehearsalSuffix) && git.outcome?.[1] !== request;
         const flags = [...limitFlags(this.#node.envView()), ...(isRehearsed ? ['--rehearse'] : [])];
-        await applyCommit(git, { directory, stateDir, commit, socket, token, signal, flags });
+        await applyCommit(git, {
+          directory,
+          stateDir,
+          commit,
+          socket,
+          token,
+          flags,
+          signal: either,
+        });
       });
-    } catch (cause) {
+    } catch (thrown) {
+      const cause: unknown = build.signal.reason ?? thrown;
       if (!(cause instanceof BadCommit)) throw cause;
       const error = cause.message.slice(0, errorCharsMax);
       return void (await client.call(
@@ -210,6 +235,7 @@ export class Poller implements GitDirectories {
         { signal },
       ));
     } finally {
+      this.#building.delete(project);
       await log.close({ isOver: true });
       await rm(directory, { recursive: true, force: true });
     }

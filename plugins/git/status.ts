@@ -7,7 +7,7 @@ import { recordOf, textOrNull } from '../../crdt/shapes.ts';
 import { shortCommit, type GitRow } from './answers.ts';
 import { driftOf } from './drift.ts';
 import type { GitProject } from './schema.ts';
-import { automationName, deployerOf } from '../tokens/service.ts';
+import { automationName, automationSecret, deployerOf } from '../tokens/service.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { confirmCommand } from '../../daemon/answers/deployment.ts';
 import {
@@ -120,6 +120,8 @@ export function gitRow(node: NodeApi, project: string): GitRow {
     ...(held && !hold && { isHeld: true }),
     warnings: git.warnings ?? [],
     deployKey: source.deployKey || null,
+    intervalMs: source.intervalMs,
+    hasWebhook: node.envView().secrets.has(automationSecret('webhook', project)),
   };
 }
 

@@ -155,10 +155,26 @@ test('a failed build shows its cause, and the deployment that still runs', async
   await checkLooks('deployment');
 });
 
+test('a build that hangs is canceled, and its process ends', async () => {
+  const sleepers = async () =>
+    (await Promise.all([0, 1, 2].map((i) => cluster.bed.host(i).exec('pgrep -x -f "sleep 1234"'))))
+      .map(({ stdout }) => stdout)
+      .join('');
+  await push({ 'build.sh': 'sleep 1234' }, 'Wait for the network');
+  await navigate(page, 'Projects', 'shop');
+  await page.getByText('New commits are found within 5 min').waitFor();
+  await deploy('Retry');
+  await eventually(async () => (await sleepers()) !== '', soon);
+  await deploy('Cancel build');
+  await becomes('Wait for the network', 'Failed');
+  expect(await latest().innerText()).toContain('canceled, because admin paused it');
+  await eventually(async () => (await sleepers()) === '', soon);
+});
+
 test('a held commit shows its difference and its data change, and is rehearsed on request', async () => {
   await push({ 'build.sh': ':', 'compose.yaml': compose('media') }, 'Rename the volume');
   await navigate(page, 'Projects', 'shop');
-  await deploy('Retry');
+  await deploy('Resume');
   await becomes('Rename the volume', 'Held');
   await press('Review and confirm');
   const dialog = page.getByRole('dialog');
@@ -169,7 +185,7 @@ test('a held commit shows its difference and its data change, and is rehearsed o
   await dialog.getByLabel('Rehearse').check();
   await confirm('Confirm and deploy');
   await becomes('Rename the volume', 'Deployed');
-  expect(await on('trellis project deployments shop 3')).toContain('rehearsed on');
+  expect(await on('trellis project deployments shop 4')).toContain('rehearsed on');
   expect(await on('trellis events')).not.toContain('failed to deploy: it is held');
 });
 
@@ -182,10 +198,11 @@ test('a rollback returns the code and the data, and resuming shows what it undoe
   await page.getByLabel('Rehearse').check();
   await confirm('Deploy now');
   await becomes('Start the sale', 'Deployed');
-  expect(await on('trellis project deployments shop 4')).toContain('rehearsed on');
+  expect(await on('trellis project deployments shop 5')).toContain('rehearsed on');
   await on('trellis exec shop-web -- touch /data/later');
   await press('Roll back');
   await page.getByLabel('Also restore the data').check();
+  await page.getByLabel('Keep stored secrets').check();
   await confirm('Roll back');
   await serves('shop.example.com', 'firstHello');
   expect(await on('trellis exec shop-web -- ls /data')).toBe('starts\n');
@@ -203,7 +220,7 @@ test('the overview has the project first, and one plain line for each deployment
     .filter({ hasText: /shop.*Healthy.*shop\.example\.com.*Start the sale.*dana.*Protected/ })
     .waitFor();
   const feed = page.getByRole('region', { name: 'Recent activity' });
-  await feed.getByText('shop #6 deployed: Start the sale').waitFor();
+  await feed.getByText('shop #7 deployed: Start the sale').waitFor();
   expect(await feed.innerText()).not.toMatch(/[0-9a-f]{13}|git-prod-shop|isPending/);
   await checkLooks('overview');
 });

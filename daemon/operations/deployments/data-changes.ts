@@ -66,7 +66,12 @@ export async function dataChangesOf(
     .map(({ name }) => name);
   if (names.length === 0 || ownPreviews.test(context.editing?.call ?? '')) return [];
   const [before, after] = await sidesOf(context, was, now, names);
-  const stored = differences(before, after, names).map(async (one, index) => {
+  // A rollback with data replaces all of a project's files, and says so itself.
+  const restored = context.editing?.deploying.details.data?.project;
+  const found = differences(before, after, names).filter(
+    ({ storage }) => storage === undefined || storage.name !== restored,
+  );
+  const stored = found.map(async (one, index) => {
     const size = index < measuredMax ? await measure(context, one.storage, one.path) : unknown;
     if (!size.hasData) return [];
     const { storage, instead = '' } = one;

@@ -2,7 +2,7 @@
 import { appliedIn, isProgress, type Deployment } from '../../../crdt/deployment-records.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { waitMsMax } from '../../commands/flags.ts';
-import { asClusterError, ClusterError, messageParts, reasonOf } from '../../base/errors.ts';
+import { asClusterError, ClusterError, reasonOf } from '../../base/errors.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import { callOf } from '../../commands/call.ts';
@@ -30,7 +30,10 @@ interface Failure {
 export function failureIn(cause: unknown): Failure | null {
   const error = asClusterError(cause);
   if (error.code !== 'SERVICE_FAILED' || error.details['isTemporary'] === true) return null;
-  return { reason: messageParts(error)[0]!, services: error.details['services'] as string[] };
+  return {
+    reason: String(error.details['reason']),
+    services: error.details['services'] as string[],
+  };
 }
 
 export function editOf(node: NodeApi, { project, id }: Deployment): PastEdit | undefined {
@@ -90,7 +93,7 @@ export async function finish(
   }
   const again = await outcomeOf(context, deployment);
   const previous = again === null ? 'runs again' : `fails too: ${again.reason}`;
-  await end(again ? 'failed' : 'rolled-back', `the previous version ${previous}. Cause: ${cause}`);
+  await end(again ? 'failed' : 'rolled-back', `${cause}; the previous version ${previous}`);
 }
 
 async function outcomeOf(context: OperationContext, of: Deployment): Promise<Failure | null> {

@@ -39,7 +39,9 @@ export async function previewData(
   const { plan = [] } = await context.remote(node.self.host, call);
   return {
     snapshot,
-    notes: [`all writes since snapshot ${snapshot} are undone: ${plan.join('; ')}`],
+    notes: [
+      `all writes since snapshot ${snapshot} are undone: ${plan.join('; ')}; the services then start again`,
+    ],
   };
 }
 

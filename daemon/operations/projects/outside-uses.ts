@@ -26,7 +26,7 @@ export function outsideUses(node: NodeApi, project: string, file: DesiredFile): 
   for (const kind of objectKinds)
     for (const spec of specsIn(file, kind)) {
       if (projectKinds.includes(kind) && !scope.owns(kind, spec.name))
-        refusals.add(`replace ${kind} ${spec.name}, which is not part of ${project}`);
+        refusals.add(`replace ${kind} ${spec.name}, which is already in use outside ${project}`);
       const own = grantSentences(kind, spec.name, grantsOf(kind, spec));
       for (const one of own) privileges.add(one);
       const leaves = objectToLeaves(kind, { ...spec, source: project });

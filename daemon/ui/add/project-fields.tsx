@@ -62,7 +62,11 @@ export interface SiteChoice {
 }
 
 /** The state of the domain's fields. The service and the port default to the first that a browser could use. */
-export function domainForm(begin: string, services: readonly ServiceOutline[]) {
+export function domainForm(
+  begin: string,
+  services: readonly ServiceOutline[],
+  taken: readonly { name: string }[] = [],
+) {
   const [domain, service, port, tls] = [
     draft(`${begin}domain`),
     draft(`${begin}service`),
@@ -80,7 +84,9 @@ export function domainForm(begin: string, services: readonly ServiceOutline[]) {
   const isWanted = domain.value.trim() !== '' && chosen !== undefined;
   const isPort = Number.isInteger(number) && number! > 0 && number! < 65_536;
   const faults = {
-    domain: domainFault(domain.value),
+    domain: taken.some(({ name }) => name === domain.value.trim().toLowerCase())
+      ? 'Another site already has this domain'
+      : domainFault(domain.value),
     port: isWanted && !isPort ? 'Enter the port on which the service listens' : undefined,
   };
   const site: SiteChoice | null = isWanted

@@ -34,16 +34,20 @@ function rollBack(
     call: 'project/rollback',
     params: { project, before: number },
     about: [
-      `Returns to the version before deployment ${number}${target ? `: ${titleOf(target)}` : '.'}`,
+      `Undoes deployment ${number}${undone.isCurrent ? '' : ' and all later ones'}.`,
+      ...(target
+        ? [`The last successful one before it was #${target.number}: ${titleOf(target)}`]
+        : []),
       ...(snapshot === null
         ? ['The data stays as it is, because no snapshot from that time is kept.']
         : []),
     ],
-    ...(snapshot !== null && {
-      options: {
+    options: {
+      ...(snapshot !== null && {
         withData: `Also restore the data of ${time}. What was written since then is kept only as a snapshot`,
-      },
-    }),
+      }),
+      keepSecrets: 'Keep stored secrets, such as a password that was changed since then',
+    },
     word: 'Roll back',
     done: `Rolling back ${project}`,
   };

@@ -32,7 +32,10 @@ export default function NewProject() {
   const chosen = allowed.find(({ by }) => by === route.value.query.get('by')) ?? allowed[0]!;
   return (
     <div class="new-project">
-      <PageHead under="Projects" title="New project" />
+      <PageHead
+        under="Projects"
+        title={route.value.query.has('update') ? 'Update project' : 'New project'}
+      />
       <div class="sources" role="group" aria-label="Source of the project">
         {allowed.map(({ by, title, about }) => (
           <a

@@ -13,7 +13,9 @@ export function deployAction({ project, state, branch, commit, isHeld }: GitRow)
       ? 'Retry'
       : 'Deploy now';
   const undone =
-    isPaused || state === 'drifted' ? ' It undoes the differences below, if there are any.' : '';
+    isPaused || state === 'drifted'
+      ? ' It undoes the differences below, if there are any. Secrets keep their current values.'
+      : '';
   const action = {
     word,
     title: `${word}: ${project}`,
@@ -43,26 +45,42 @@ function showWebhook({ url, secret }: Webhook): void {
   );
 }
 
-export function otherActions({ project, state, isHeld }: GitRow): readonly Action[] {
-  const texts = (word: string, done: string, about: string) =>
-    ({
-      params: { project },
-      hasNoPlan: true,
-      title: `${word}: ${project}`,
-      word,
-      done: `${done} ${project}`,
-      about: [about],
-    }) as const;
-  const pause = texts('Pause', 'Paused', 'New commits are not deployed until you resume.');
-  const webhook = texts(
-    'Create webhook',
-    'Created a webhook for',
-    'With a webhook, a push is deployed at once. Any previous secret stops working.',
+function texts(project: string, word: string, done: string, about: string) {
+  const title = `${word}: ${project}`;
+  return {
+    params: { project },
+    hasNoPlan: true,
+    title,
+    word,
+    done: `${done} ${project}`,
+    about: [about],
+  } as const;
+}
+
+export function cancelAction({ project }: GitRow): Action {
+  const about =
+    'Ends the build, and deploys no new commits until you resume. A rollout that has begun continues.';
+  return { ...texts(project, 'Cancel build', 'Paused', about), call: 'git/pause' };
+}
+
+export function webhookAction({ project }: GitRow): Action {
+  const about = 'With a webhook, a push is deployed at once. Any previous secret stops working.';
+  const words = texts(project, 'Create webhook', 'Created a webhook for', about);
+  return { ...words, call: 'git/webhook', onDone: showWebhook };
+}
+
+export function otherActions(row: GitRow): readonly Action[] {
+  const { project, state, isHeld } = row;
+  const pause = texts(project, 'Pause', 'Paused', 'New commits are not deployed until you resume.');
+  const remove = texts(
+    project,
+    'Remove repository',
+    'Removed the repository of',
+    'Services and data stay.',
   );
-  const remove = texts('Remove repository', 'Removed the repository of', 'Services and data stay.');
   return [
     ...(state === 'paused' && !isHeld ? [] : [{ ...pause, call: 'git/pause' } as const]),
-    { ...webhook, call: 'git/webhook', onDone: showWebhook },
+    webhookAction(row),
     { ...remove, call: 'git/rm' },
   ];
 }

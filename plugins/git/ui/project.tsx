@@ -2,11 +2,11 @@
 import gitBranch from 'icon:git-branch';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { sentence } from '../../../daemon/ui/parts/format.ts';
+import { duration, sentence } from '../../../daemon/ui/parts/format.ts';
 import { Icon } from '../../../daemon/ui/parts/icon.tsx';
 import { MessageText, Problem, Warning } from '../../../daemon/ui/parts/status.tsx';
 import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
-import { deployAction, otherActions } from './actions.ts';
+import { cancelAction, deployAction, otherActions, webhookAction } from './actions.ts';
 import { GitMenu } from './page.tsx';
 
 export default function Repository({ project }: ProjectProps) {
@@ -39,11 +39,21 @@ export default function Repository({ project }: ProjectProps) {
         <span class="clipped">
           <b>{branch}</b> <span class="muted">{url.replace(/^https?:\/\/|\.git$/g, '')}</span>
         </span>
+        {state === 'deploying' && <ActionButton of={cancelAction(row)}>Cancel build…</ActionButton>}
         <ActionButton class={isHeld || state === 'deploying' ? '' : 'main'} of={deploy}>
           {deploy.word}…
         </ActionButton>
         <GitMenu row={row} actions={otherActions(row)} />
       </div>
+      {row.hasWebhook === false && state !== 'paused' && (
+        <p class="muted">
+          New commits are found within {duration(row.intervalMs ?? 0)}.{' '}
+          <ActionButton class="plain" of={webhookAction(row)}>
+            Create a webhook
+          </ActionButton>{' '}
+          to deploy them at once.
+        </p>
+      )}
     </>
   );
 }

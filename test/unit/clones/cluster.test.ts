@@ -212,7 +212,10 @@ test('a report is seen although no host has changed', async () => {
 test('the checks examine a report once, not once for each host', () => {
   report('m1');
   const [hosts, facts, fact] = [node.hosts(), node.facts.bind(node), node.fact.bind(node)];
-  const lists = new Map([clonesTopic, hostTopic].map((topic) => [topic, facts(topic)]));
+  const lists = new Map<string, unknown>([
+    [clonesTopic, facts(clonesTopic)],
+    [hostTopic, facts(hostTopic)],
+  ]);
   let reads = 0;
   Object.assign(node, {
     hosts: () => hosts,
