@@ -66,18 +66,18 @@ export async function dataChangesOf(
     .map(({ name }) => name);
   if (names.length === 0 || ownPreviews.test(context.editing?.call ?? '')) return [];
   const [before, after] = await sidesOf(context, was, now, names);
-  // A rollback with data replaces all of a project's files, and says so itself.
   const restored = context.editing?.deploying.details.data?.project;
-  const found = differences(before, after, names).filter(
-    ({ storage }) => storage === undefined || storage.name !== restored,
-  );
-  const stored = found.map(async (one, index) => {
+  const stored = differences(before, after, names).map(async (one, index) => {
     const size = index < measuredMax ? await measure(context, one.storage, one.path) : unknown;
     if (!size.hasData) return [];
     const { storage, instead = '' } = one;
     const isInside = index < measuredMax && storage && isAtOrBelow(instead, storage.path);
     const target = isInside ? await measure(context, storage, instead) : unknown;
-    return describe(one, { bytes: size.bytes, target, isDown: isRemoved(node, storage) });
+    const [isDown, isRestored] = [
+      isRemoved(node, storage),
+      restored !== undefined && storage?.name === restored,
+    ];
+    return describe(one, { bytes: size.bytes, target, isDown, isRestored });
   });
   return [...(await Promise.all(stored)).flat(), ...lostVolumes(node, after, names)];
 }
@@ -202,6 +202,8 @@ interface Found {
   /** The data at the path that replaces it. */
   readonly target: DataSize;
   readonly isDown: boolean;
+  /** Set for a rollback with data, which replaces all files of the storage. */
+  readonly isRestored: boolean;
 }
 
 function describe(difference: Difference, found: Found): DataChange {
@@ -214,7 +216,7 @@ function describe(difference: Difference, found: Found): DataChange {
     return { ...common, service, text };
   }
   const lost = `without the data in ${path}${size}`;
-  const switched = `${service} switches to ${instead}${contentsOf(found.target)} ${lost}`;
+  const switched = `${service} switches to ${instead}${found.isRestored ? '' : contentsOf(found.target)} ${lost}`;
   const what = {
     moved: `the new image of ${service} no longer keeps its data at ${target}, so it may start ${lost}`,
     redirected: `${dataVariable} of ${service} names another directory, so it may start ${lost}`,
@@ -229,7 +231,11 @@ function contentsOf({ hasData, bytes }: DataSize): string {
   return bytes === null ? '' : `, which has its own data (${formatBytes(bytes)}),`;
 }
 
-function remedyFor({ storage, path, instead = '' }: Difference, { target, isDown }: Found): string {
+function remedyFor(
+  { storage, path, instead = '' }: Difference,
+  { target, isDown, isRestored }: Found,
+): string {
+  if (isRestored) return 'that data remains only in the snapshot that the rollback takes';
   if (isDown) return 'that data is kept, and is used again if you deploy the previous file';
   const kept = 'that data is kept, and is used again if you undo this change';
   if (storage?.isExclusive !== true || !isAtOrBelow(instead, storage.path)) return kept;
