@@ -43,6 +43,8 @@ const recordShape = z.object({
   isAutomatic: flagOrFalse,
   /** Set if there is no earlier version to return to. */
   isFirst: flagOrFalse,
+  /** Set if the services stop until their data is restored. */
+  restoresData: flagOrFalse,
   services: listOf(z.string()),
   plan: listOf(z.string()),
   warnings: listOf(z.string()),

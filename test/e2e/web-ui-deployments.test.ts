@@ -163,9 +163,10 @@ test('a build that hangs is canceled, and its process ends', async () => {
   await push({ 'build.sh': 'sleep 1234' }, 'Wait for the network');
   await navigate(page, 'Projects', 'shop');
   await page.getByText('New commits are found within 5 min').waitFor();
-  await deploy('Retry');
+  await deploy();
   await eventually(async () => (await sleepers()) !== '', soon);
-  await deploy('Cancel build');
+  await press('Cancel build');
+  await confirm('End build and pause');
   await becomes('Wait for the network', 'Failed');
   expect(await latest().innerText()).toContain('canceled, because admin paused it');
   await eventually(async () => (await sleepers()) === '', soon);
@@ -204,8 +205,9 @@ test('a rollback returns the code and the data, and resuming shows what it undoe
   await page.getByLabel('Also restore the data').check();
   await page.getByLabel('Keep stored secrets').check();
   await confirm('Roll back');
-  await serves('shop.example.com', 'firstHello');
+  await becomes('Rollback', 'Deployed');
   expect(await on('trellis exec shop-web -- ls /data')).toBe('starts\n');
+  await serves('shop.example.com', 'firstHello');
   await press('Resume');
   await page.getByRole('dialog').locator('[data-sign="+"]', { hasText: 'GREETING: Hi' }).waitFor();
   await confirm('Resume');
@@ -225,6 +227,38 @@ test('the overview has the project first, and one plain line for each deployment
   await checkLooks('overview');
 });
 
+test('data is carried over to a renamed volume', async () => {
+  await on('trellis exec shop-web -- touch /data/carried');
+  await push({ 'compose.yaml': compose('files') }, 'Rename it again');
+  await navigate(page, 'Projects', 'shop');
+  await deploy();
+  await becomes('Rename it again', 'Held');
+  const forAll = async (word: string) => {
+    await page.getByLabel('Actions for project shop').click();
+    await press(`${word} all`);
+    await page
+      .getByRole('dialog')
+      .getByRole('button', { name: new RegExp(`^${word}`), disabled: false })
+      .click();
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+  };
+  await forAll('Stop');
+  await page.getByRole('main').getByText('Stopped', { exact: true }).first().waitFor();
+  await page.getByRole('link', { name: 'Data and backups' }).click();
+  await press('Copy directory');
+  await fill('From', '/srv/trellis/shop/volumes/media');
+  await fill('To', 'volumes/files');
+  await press('Show plan');
+  await confirm('Copy');
+  await page.getByRole('link', { name: 'Summary' }).click();
+  await press('Review and confirm');
+  await confirm('Confirm and deploy');
+  await becomes('Rename it again', 'Deployed');
+  await forAll('Start');
+  await serves('shop.example.com', 'secondHello');
+  expect(await on('trellis exec shop-web -- ls /data')).toContain('carried');
+});
+
 test('a project whose first deployment failed has its error, its settings and Retry', async () => {
   const files = {
     'compose.yaml': 'services: { web: { build: . } }',
@@ -241,6 +275,7 @@ test('a project whose first deployment failed has its error, its settings and Re
   ] as const) {
     await navigate(page, 'Projects', 'blog', tab);
     await page.getByRole('button', { name: button }).waitFor();
+    expect(await page.getByRole('main').innerText()).not.toContain('No project');
   }
   await forge.push('blog', { Dockerfile: `FROM ${forge.registry}/base:1` });
   await deploy('Retry');

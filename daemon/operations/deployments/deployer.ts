@@ -224,6 +224,7 @@ export class Deploying {
       ...details,
       ...fields,
       plan: data?.plan ?? [...result, ...plan],
+      restoresData: data !== undefined,
       message: edit.message,
       warnings: [...new Set([...this.details.warnings, ...warnings])],
     };

@@ -29,13 +29,14 @@ import { isPlanStale } from '../../health/plans/waiting-steps.ts';
 type State = DeploymentRow['state'];
 
 /** Derives the state of a deployment without a result from its services. Its host may have failed. */
-export function observedState(node: NodeApi, { services }: Deployment): State {
+export function observedState(node: NodeApi, { services, restoresData }: Deployment): State {
   const own = serviceStatuses(node).filter(({ row }) => services.includes(row.name));
   const rollouts = new Set(own.map(({ change }) => change?.state));
   if (isPlanStale(node)) return 'queued';
   if (rollouts.has('halted')) return 'failed';
   if (rollouts.has('back')) return 'rolled-back';
   if (rollouts.has('going') || rollouts.has('waiting')) return 'rolling-out';
+  if (restoresData && own.every(({ row }) => !row.enabled)) return 'rolling-out';
   const isSteady = own.every(
     ({ row, steadyMs }) => !row.enabled || (isServiceHealthy(row) && steadyMs >= watchMsDefault),
   );

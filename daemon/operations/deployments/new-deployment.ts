@@ -144,6 +144,7 @@ export function newDeployment(
     isApplied: false,
     isAutomatic: isAutomation(context),
     isFirst: !hasServices(node.envView(), project),
+    restoresData: false,
     ticket: '',
     diff: [],
     snapshot: null,

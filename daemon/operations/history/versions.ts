@@ -156,9 +156,9 @@ function keptWarnings(state: ProjectState, version: ProjectState): readonly stri
   return differingObjects(state, version).map((title) => {
     if (!version.has(title)) return `${title} was added after that version, and is kept`;
     if (!state.has(title)) return `${title} has been removed, and is not restored`;
-    const what = state.get(title)?.kind === 'secret' ? 'value' : 'settings';
-    const how = what === 'settings' ? '; to change them, edit the file and apply it' : '';
-    return `${title} is not rolled back, and keeps its current ${what}${how}`;
+    return state.get(title)?.kind === 'secret'
+      ? `${title} is not rolled back, and keeps its current value`
+      : `${title} keeps its current settings; to change them, edit the file and apply it`;
   });
 }
 

@@ -14,7 +14,10 @@ function confirm(row: DeploymentRow): Action<'project/confirm-deployment'> {
     call: 'project/confirm-deployment',
     params: { project, number, noWait: true },
     warnings: dataChanges.map(sentence),
-    about: ['The sizes are from when the deployment was held.'],
+    about: [
+      'This describes the data when the deployment was held.',
+      'To carry data over here, first choose Stop all under Actions, and Copy directory under Data and backups. Start the project after the deployment.',
+    ],
     options: { rehearse: rehearseOption },
     word: 'Confirm and deploy',
     done: `Confirmed deployment ${number} of ${project}`,

@@ -47,7 +47,9 @@ export function DeploymentCard({ label, row, rows, buttons, children }: CardProp
       {row.state === 'held' && (
         <Paragraph text="This deployment waits for you, because it changes data:" />
       )}
-      <Warnings texts={row.dataChanges.map(sentence)} hasCode />
+      {(row.state === 'held' || isInProgress(row)) && (
+        <Warnings texts={row.dataChanges.map(sentence)} hasCode />
+      )}
       {isWaiting && current !== undefined && current !== row && (
         <p class="muted">
           The project stays on{' '}

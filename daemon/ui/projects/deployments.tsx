@@ -1,5 +1,5 @@
 /** A project's deployments, and the page of one. */
-import { type DeploymentRow, withoutOutput } from '../../answers/deployment.ts';
+import { type DeploymentRow, isInProgress, withoutOutput } from '../../answers/deployment.ts';
 import { useAnswer } from '../data/requests.ts';
 import { Age } from '../parts/age.tsx';
 import { Diff } from '../parts/diff.tsx';
@@ -68,7 +68,11 @@ export function DeploymentPage({ rows, number }: DeploymentsProps & { readonly n
   );
 }
 
-function Changes({ project, number, state, plan, warnings }: DeploymentRow) {
+function Changes(row: DeploymentRow) {
+  const { project, number, state, plan } = row;
+  // Until a deployment ends, its card has the data changes.
+  const dataChanges = state === 'held' || isInProgress(row) ? [] : row.dataChanges;
+  const warnings = [...dataChanges.map((text) => `at the time: ${text}`), ...row.warnings];
   const { answer, problem } = useAnswer('project/deployments', { project, number }, state);
   const diff = answer.value?.[0]?.diff ?? [];
   if (plan.length + warnings.length + diff.length === 0) return <Problem text={problem.value} />;

@@ -9,7 +9,7 @@ export function deployAction({ project, state, branch, commit, isHeld }: GitRow)
   const isPaused = state === 'paused' && !isHeld;
   const word = isPaused
     ? 'Resume'
-    : state === 'failed' || state === 'stalled'
+    : (state === 'failed' && commit === null) || state === 'stalled'
       ? 'Retry'
       : 'Deploy now';
   const undone =
@@ -60,7 +60,7 @@ function texts(project: string, word: string, done: string, about: string) {
 export function cancelAction({ project }: GitRow): Action {
   const about =
     'Ends the build, and deploys no new commits until you resume. A rollout that has begun continues.';
-  return { ...texts(project, 'Cancel build', 'Paused', about), call: 'git/pause' };
+  return { ...texts(project, 'End build and pause', 'Paused', about), call: 'git/pause' };
 }
 
 export function webhookAction({ project }: GitRow): Action {
@@ -76,7 +76,7 @@ export function otherActions(row: GitRow): readonly Action[] {
     project,
     'Remove repository',
     'Removed the repository of',
-    'Services and data stay.',
+    'A running build ends. Services and data stay.',
   );
   return [
     ...(state === 'paused' && !isHeld ? [] : [{ ...pause, call: 'git/pause' } as const]),

@@ -48,10 +48,9 @@ export default function Repository({ project }: ProjectProps) {
       {row.hasWebhook === false && state !== 'paused' && (
         <p class="muted">
           New commits are found within {duration(row.intervalMs ?? 0)}.{' '}
-          <ActionButton class="plain" of={webhookAction(row)}>
-            Create a webhook
-          </ActionButton>{' '}
-          to deploy them at once.
+          <ActionButton class="link" of={webhookAction(row)}>
+            Create a webhook…
+          </ActionButton>
         </p>
       )}
     </>

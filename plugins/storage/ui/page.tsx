@@ -21,6 +21,7 @@ import { Badge, MessageText, Reason, Warning } from '../../../daemon/ui/parts/st
 import { ButtonLink, NameLink, ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
 import { DataTable, PageHead, Row, withNote } from '../../../daemon/ui/parts/page.tsx';
 import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
+import { CopyDirectory } from './copy-directory.tsx';
 import { StandbyTimeout } from './standby-timeout.tsx';
 
 /** The polling interval. The live stream does not include the replication status. */
@@ -95,6 +96,11 @@ export function StorageCard({
           )}
         </span>
         {isWanted && refresh && <StorageActions row={row} onVerified={setVerified} />}
+        {isWanted && !refresh && (
+          <OperatorButton opens={<CopyDirectory name={name} path={path} />}>
+            Copy directory…
+          </OperatorButton>
+        )}
       </div>
       {isWanted && services.length === 0 && <p class="muted">Not used by any service.</p>}
       {isWanted && services.length > 0 && (

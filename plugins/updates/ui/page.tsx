@@ -8,12 +8,19 @@ import { actionNotice, type Action } from '../../../daemon/ui/actions/action.ts'
 import { callApi } from '../../../daemon/ui/data/api.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import type { ProjectProps } from '../../../daemon/ui/plugin-page.ts';
+import { servicesIn } from '../../../daemon/ui/projects/summary.tsx';
 import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
 import { PageOrCard, Table } from '../../../daemon/ui/parts/page.tsx';
 
 export default function Updates({ project }: Partial<ProjectProps>) {
   const asked = useMemo(() => signal(false), [project]);
-  const all = usePolled('image/outdated', { project, ifEnabled: !asked.value }, 86_400_000);
+  const isEmpty = project !== undefined && servicesIn(project).length === 0;
+  const all = usePolled(
+    'image/outdated',
+    isEmpty ? null : { project, ifEnabled: !asked.value },
+    86_400_000,
+  );
+  if (isEmpty) return null;
   const check = all.data?.some(({ isSkipped }) => isSkipped) && (
     <Button onClick={() => (asked.value = true)}>Check now</Button>
   );

@@ -143,7 +143,9 @@ test('keeps storage, backup schedules and domains', async () => {
   await expect(rollBack(first)).rejects.toThrow('site api.test');
   await chain.apply('prod', {}, { source: 'api.yaml', prune: true });
   const { warnings } = await rollBack(first);
-  expect(warnings?.join()).toMatch(/storage shop is not rolled back.*site shop.test was added/);
+  expect(warnings?.join()).toMatch(
+    /storage shop keeps its current settings.*site shop.test was added/,
+  );
   expect(chain.view().storage.get(project)?.backup?.repository).toBe('nas');
   expect([...chain.view().sites.keys()]).toEqual(['shop.test']);
 });
