@@ -27,10 +27,13 @@ export function hasDpkgDeb(): boolean {
   return spawnSync('dpkg-deb', ['--version']).status === 0;
 }
 
-/** Puts the commit time before the commit, because apt must be able to tell which of two builds is newer. */
+/**
+ * Puts the commit time before the commit, because apt must be able to tell which of two builds is newer. Only a tilde sorts
+ * a pre-release before its release.
+ */
 export function debianVersion(version: string, seconds: number): string {
   const time = new Date(seconds * 1000).toISOString().replaceAll(/\D/g, '').slice(0, 14);
-  return `${version.replace('+', `+${time}.`)}-1`;
+  return `${version.replaceAll('-', '~').replace('+', `+${time}.`)}-1`;
 }
 
 /** Builds `<outDir>/trellis_<version>_<architecture>.deb`. `seconds` is the time of the bundle's commit. */

@@ -35,11 +35,14 @@ test('a build has the commit of a checkout or of a source archive, and none in a
   expect(versions).toEqual([`${version}+${commit}`, `${version}+${commit}`, version]);
 });
 
-test('dpkg orders the builds of a release by their time, whatever their commits', () => {
+test('dpkg orders builds by their time, whatever their commits, and a pre-release before its release', () => {
   const ascending = [
     debianVersion('0.2.0', 0),
     debianVersion('0.2.0+fffffff', 1_800_000_000),
     debianVersion('0.2.0+0000000', 1_800_000_001),
+    debianVersion('0.2.1-rc.1', 0),
+    debianVersion('0.2.1-rc.2+0000000', 1_900_000_000),
+    debianVersion('0.2.1', 0),
     debianVersion('0.2.1+0000000', 1_700_000_000),
   ];
   expect(ascending[1]).toBe('0.2.0+20270115080000.fffffff-1');
