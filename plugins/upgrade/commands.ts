@@ -60,7 +60,7 @@ export default section('cluster', {
         {
           pattern: [
             /^(latest|v?\d+\.\d+\.\d+[\w.-]{0,32})$/,
-            'must be `latest` or a version such as 0.3.0',
+            'must be `latest` or a version such as 0.4.0',
           ],
         },
       ),
@@ -80,7 +80,7 @@ export default section('cluster', {
     ],
     examples: [
       'trellis upgrade --all --release latest',
-      'trellis upgrade --all --to trellis-0.3.0-linux-x64.tar.gz',
+      'trellis upgrade --all --to trellis-0.4.0-linux-x64.tar.gz',
       'trellis upgrade h2 h3 --observe 30s',
       'trellis upgrade --all --dry-run',
     ],

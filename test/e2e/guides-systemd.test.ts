@@ -90,7 +90,7 @@ test('upgrade', async ({ task }) => {
   const guide = open(task.name);
   const versions = async () => (await cluster.hosts(0)).map(({ version }) => version);
   copyFileSync(await variants.make('1.0.2'), `${guide.host.rootPath}/root/new.tar.gz`);
-  guide.values['trellis-0.3.0-linux-x64.tar.gz'] = '/root/new.tar.gz --observe 1s';
+  guide.values['trellis-0.4.0-linux-x64.tar.gz'] = '/root/new.tar.gz --observe 1s';
   await guide.through('upgrade status');
   expect(await versions()).toEqual(['1.0.2', '1.0.2']);
   await guide.through('upgrade rollback');

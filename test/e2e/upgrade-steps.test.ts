@@ -1,10 +1,11 @@
-/** Follows the changelog's steps for upgrading from the last release, on three installed hosts with a busy PostgreSQL. */
+/** Follows the changelog's steps for upgrading from the last release, on three installed hosts with a busy PostgreSQL, a Git project and a token. */
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { buildBundle } from '../../bootstrap/release/build.ts';
 import { addOtherRuntime } from '../../bootstrap/release/other-architecture.ts';
 import { version } from '../../daemon/base/version.ts';
+import { AutomatedProjects } from '../testbed/automated-projects.ts';
 import { BankProject } from '../testbed/bank-project.ts';
 import { bundleCommit, releasedCommits } from '../testbed/bundled-cluster.ts';
 import { GuideShell } from '../testbed/guide-shell.ts';
@@ -14,6 +15,7 @@ import { WriteLoad } from '../testbed/write-load.ts';
 const dir = mkdtempSync('/var/tmp/trellis-releases-');
 let cluster: SystemdCluster;
 let bank: BankProject;
+let automated: AutomatedProjects;
 let load: WriteLoad;
 let entry = 0;
 
@@ -23,10 +25,12 @@ const primary = async () => (await cluster.holders('storage bank'))[0]!.index;
 beforeAll(async () => {
   const bundle = await bundleCommit(releasedCommits().at(-1)!, dir);
   const { file } = await buildBundle(dir, version, addOtherRuntime);
-  cluster = await SystemdCluster.install({ hosts: 3, bundle });
+  cluster = await SystemdCluster.install({ hosts: 3, bundle, packages: ['git'] });
   await cluster.waitVoters(3);
   bank = new BankProject(cluster, () => cluster.host(entry).ip);
   await bank.deploy();
+  automated = new AutomatedProjects(cluster);
+  await automated.create('before');
   copyFileSync(file, `${cluster.host(0).rootPath}/root/bank/${path.basename(file)}`);
   await cluster.host(0).mustExec('ln -s bank /root/shop');
   load = new WriteLoad(bank);
@@ -34,6 +38,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   const stopped = load?.stop();
+  automated?.stop();
   await cluster?.destroy();
   await stopped;
   bank?.disconnect();
@@ -41,8 +46,8 @@ afterAll(async () => {
 });
 
 test(
-  'the database keeps running, also through a rollback, loses no row, and still fails over',
-  { timeout: 900_000 },
+  'Git and the token deploy at every step, and the database keeps running, loses no row and still fails over',
+  { timeout: 1_500_000 },
   async () => {
     const steps = new GuideShell('../../../CHANGELOG', cluster.host(0));
     const startTime = () =>
@@ -55,11 +60,17 @@ test(
 
     await steps.through('upgrade status');
     expect(await versions()).toEqual([version, version, version]);
+    await automated.deploy('upgraded', 0);
     await steps.type('trellis upgrade rollback');
     expect(await versions()).toEqual(oldVersions);
+    for (const host of cluster.bed.hosts)
+      await host.mustExec('systemctl disable --now trellis-ipv6');
+    await automated.deploy('rolled-back', 0);
     await steps.type(`trellis upgrade --all --to trellis-${version}-*.tar.gz`);
     expect(await versions()).toEqual([version, version, version]);
+    await automated.deploy('upgraded-again', 0);
     await steps.through('trellis plan');
+    await automated.deploy('raised', 0);
     await load.waitForWrites(20);
     console.log(`longest pause of writes: ${load.longestGapMs(beforeMs)} ms`);
     expect(await load.takeLost(await primary())).toEqual([]);
