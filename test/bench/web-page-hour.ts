@@ -28,6 +28,11 @@ export async function hourOfChanges({
   const hour = new Hour(world);
   await page.route('**/api/v1/cluster/live', (route) => hour.answer(route));
   await go('services');
+  // The list is rendered in batches.
+  await page
+    .locator('.service-row')
+    .nth(world.host(0).node.envView().services.size - 1)
+    .waitFor();
   const begin = await megabytesOf(page);
   hour.begin();
   await hour.over;

@@ -263,7 +263,9 @@ export class PageWorld {
     const end = (): void => void (isDone = true);
     promise.then(end, end);
     while (!isDone) {
-      if (this.#timer === null) this.pass(stepMs);
+      // On a busy machine, a virtual time limit could otherwise pass while a real file is being read.
+      const isReading = process.getActiveResourcesInfo().some((one) => one.startsWith('FSReq'));
+      if (this.#timer === null && !isReading) this.pass(stepMs);
       await yieldToEventLoop();
     }
     return promise;
