@@ -74,6 +74,8 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     // An operator who must choose between copies knows where the service ran last.
     const isChoice = output.includes('`--init-on HOST`');
     const chosen = isChoice ? [`${line} --init-on ${state.primaries.get(client.project)}`] : [];
+    const dataHost = /`--init-on (h\d+)`/.exec(output)?.[1];
+    if (dataHost !== undefined) chosen.push(`${line} --init-on ${dataHost}`);
     if (output.includes('choose one with --role')) chosen.push(`${line} --role ${role}`);
     if (output.includes('`trellis pool add HOST`')) chosen.push(...(await addPools(run, env)));
     const offered = [...chosen, ...suggestedCommands(output, host.name)];

@@ -152,6 +152,10 @@ function isOfPath(
   );
 }
 
+export function isPinnedElsewhere({ placement }: Storage, { name }: HostView): boolean {
+  return placement.policy === 'pinned' && placement.hosts?.includes(name) === false;
+}
+
 /** Builds the error for copies that no host would start the storage from. There must be at least one. */
 export function ignoredCopiesError(
   { editing }: OperationContext,
@@ -173,10 +177,11 @@ export function ignoredCopiesError(
 }
 
 function stepsToUse(
-  { name, role, driver, path }: Storage,
+  storage: Storage,
   { host, name: dataName }: EarlierCopy,
   isFromGit: boolean,
 ): string {
+  const { name, role, driver, path, source } = storage;
   const retry = isFromGit ? `run \`trellis git sync ${name}\`` : 'apply again';
   if (!host.roles.includes(role))
     return `run \`trellis role add ${role} --host ${host.name}\` and ${retry}`;
@@ -184,6 +189,10 @@ function stepsToUse(
   if (dataName !== undefined && isFromGit) return `copy it to ${path} on ${host.name} and ${retry}`;
   if (dataName !== undefined)
     return `apply with \`--empty --init-on ${host.name}\`, and then run \`trellis storage restore ${name} ${dataName} --host ${host.name}\``;
+  if (isPinnedElsewhere(storage, host))
+    return isFromGit || name !== source
+      ? `let ${name} run on ${host.name} and ${retry}`
+      : `apply with \`--init-on ${host.name}\``;
   return driver === 'sync'
     ? `move those files away and ${retry}`
     : 'apply the storage with `driver: sync`';

@@ -16,6 +16,7 @@ import {
   hasOutdatedFiles,
   hasRecordOf,
   ignoredCopiesError,
+  isPinnedElsewhere,
   newestRemoved,
   storageReports,
   type EarlierCopy,
@@ -113,7 +114,11 @@ async function storageToResume(
   const outdated = full.length === 0 ? null : `the outdated files on ${namesOf(full)}`;
   const better = outdated === null ? copies : lastCopies();
   const replica = better.find(
-    ({ kind, host }) => kind === 'replica' && host.roles.includes(role) && driver === 'sync',
+    ({ kind, host }) =>
+      kind === 'replica' &&
+      driver === 'sync' &&
+      host.roles.includes(role) &&
+      !isPinnedElsewhere(storage, host),
   );
   const previous = replica?.storage ?? unreported;
   if (previous === null) {

@@ -68,7 +68,7 @@ export class StorageCopies {
     return [
       ...reporting.map(([id]) => id),
       ...(current.some((id) => listed.includes(id)) ? [] : current),
-      ...(holder === null && !hasCopy ? kept : []),
+      ...(hasCopy || (holder !== null && this.#isAlive(holder)) ? [] : kept),
       ...(first === undefined ? [] : [first]),
     ];
   }
