@@ -129,6 +129,9 @@ test('a repository with two passwords, a port and a domain is deployed at the fi
   await checkLooks('new project');
   await press('Deploy');
   await becomes('Add the shop', 'Building');
+  await page.getByRole('button', { name: 'Cancel build' }).waitFor();
+  await page.setViewportSize({ width: 360, height: 720 });
+  expect(await overhang(page)).toBe(0);
   await latest().locator('.ink-2', { hasText: 'compiled' }).waitFor();
   await becomes('Add the shop', 'Deployed');
   expect(await latest().innerText()).toMatch(/#1.*dana.*Took \d+ s/s);

@@ -97,7 +97,11 @@ async function visitAll(own: Page): Promise<Map<string, string>> {
       `history.pushState(null, '', ${JSON.stringify(path)}); dispatchEvent(new Event('popstate'))`,
     );
     await settled({ page: own });
-    expect.soft(await own.locator('.problem:not(.none)').allInnerTexts(), path).toEqual([]);
+    const problems = await own.locator('.problem:not(.none)').allInnerTexts();
+    const isFailedDeployment = path === '/ui/projects/shop/deployments/3';
+    expect
+      .soft(problems, path)
+      .toEqual(isFailedDeployment ? [expect.stringContaining('WORKERS must be a number')] : []);
     texts.set(path, await own.locator('body').innerText());
     const links = await own.evaluate<string[]>(
       `[...document.querySelectorAll('nav a, .tabs a, .settings a, a.name, a.main')].map((a) => a.pathname + a.search)`,

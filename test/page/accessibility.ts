@@ -24,9 +24,12 @@ export async function violations(page: Page, only?: string): Promise<readonly st
   );
 }
 
-/** Returns how many pixels wider the page is than the viewport. */
+/** Returns 0, or how many pixels wider the page is than the viewport and which elements stick out. */
 export function overhang(page: Page): Promise<unknown> {
-  return page.evaluate(
-    'document.documentElement.scrollWidth - document.documentElement.clientWidth',
-  );
+  return page.evaluate(`(() => {
+    const { scrollWidth, clientWidth } = document.documentElement;
+    if (scrollWidth === clientWidth) return 0;
+    const wide = [...document.querySelectorAll('main *')].filter((one) => one.getBoundingClientRect().right > clientWidth);
+    return [scrollWidth - clientWidth, ...wide.slice(0, 12).map((one) => one.localName + '.' + one.getAttribute('class'))];
+  })()`);
 }
