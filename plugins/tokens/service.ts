@@ -129,5 +129,8 @@ export async function readSecret(context: HostContext, name: string): Promise<st
   const read = (): Credential | null => context.find(secretSource)?.credential(name) ?? null;
   const polling = { everyMs: 100, timeoutMs: 10_000, signal: context.timers.stopped };
   if (await context.timers.poll(polling, () => read()?.text !== null)) return read()?.text ?? null;
-  refuse(`this host has not received the secret ${name}`, 'run `trellis secret vault`');
+  refuse(
+    `this host has not received the secret ${name}`,
+    `check \`trellis secret vault\`; if no host has the value, run \`trellis secret rm ${name}\` and set up its use again`,
+  );
 }

@@ -31,6 +31,9 @@ export async function checkGit(run: Run): Promise<void> {
       return await run.checkDisks();
     if (problem?.text.includes('`trellis git add`'))
       await run.operator.run(host, `git add ${gitArgs}`);
+    if (state === 'stalled' && round > 2)
+      for (const line of suggestedCommands(problem!.text, host))
+        if (line.startsWith('secret rm ')) await runCommand(run, run.state.host(host)!, line);
     if (state === 'paused' || state === 'drifted')
       for (const line of suggestedCommands(problem!.todo, host))
         await runCommand(run, run.state.host(host)!, `${line} --no-wait`);

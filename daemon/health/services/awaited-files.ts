@@ -76,9 +76,8 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   const current = all.filter(isCurrent);
   const usable = current.filter(({ isAlive }) => isAlive);
   const { barred, confinement } = barredHosts(node, storage);
-  const eligible = members.flatMap((host) =>
-    mayRunStorage(node, storage, host) && !barred.has(host.id) ? [host.id] : [],
-  );
+  const able = members.filter((host) => mayRunStorage(node, storage, host) && !barred.has(host.id));
+  const eligible = able.flatMap(({ id, meta }) => (meta['witness'] === 'true' ? [] : [id]));
   // The service starts on such a host as soon as the lease is granted.
   if (usable.some(({ host }) => eligible.includes(host))) return null;
   const next = usable[0] ?? copies.find(({ isAlive }) => isAlive);
@@ -99,6 +98,8 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
       mayRunStorage(node, storage, { ...host, isDrained: false }),
   );
   if (drained !== undefined) return { ...found, host: drained.name, absence: 'drained' };
+  const witness = able.find(({ id }) => usable.some(({ host }) => host === id));
+  if (witness !== undefined) return { ...found, host: witness.name, absence: 'witness' };
   // A takeover cannot start services that the plan has no host for. That has advice of its own.
   if (usable[0] !== undefined && !members.some(({ roles }) => roles.includes(storage.role)))
     return null;

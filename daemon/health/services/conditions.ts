@@ -291,7 +291,7 @@ export interface AwaitedFiles {
   /** The host that has the latest data. */
   readonly host: string;
   /** Set if that host is not unreachable, but has been removed or may not run the service. */
-  readonly absence?: 'removed' | 'drained' | 'ineligible';
+  readonly absence?: 'removed' | 'drained' | 'witness' | 'ineligible';
   /** Set if no online host may run the service, such as 'shop stays on h1 because it mounts /srv/media'. */
   readonly confinement?: string;
   /** The role that the host needs before its files can be used. */
@@ -372,6 +372,10 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
   const only = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host`;
   if (files.absence === 'drained')
     return { ...down, cause: `${only} is drained`, todo: `run \`trellis host undrain ${host}\`` };
+  if (files.absence === 'witness') {
+    const todo = `make it a regular host: \`trellis host set ${host} witness=\``;
+    return { ...down, cause: `${only} is a witness`, todo };
+  }
   if (files.absence === 'ineligible') {
     const cause = `${only} lacks the role or is not allowed by the placement`;
     const todo = `start it there, after which it moves to an eligible host: \`${force} ${host}\``;

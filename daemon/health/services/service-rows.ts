@@ -56,8 +56,10 @@ export function serviceStatuses(
       const image = currentImage(service, changes.get(service.id));
       const make = (): ServiceStatus => {
         // For an exclusive service, count only the instance on the lease holder.
-        const own = held === undefined ? all : all.filter(({ epoch }) => epoch !== null);
-        const isUnheld = held !== undefined && held.holder === null;
+        const leased = held === undefined ? all : all.filter(({ epoch }) => epoch !== null);
+        const previous = leased.length > 0 ? [] : runningWithoutLease(all, changes.get(service.id));
+        const own = [...leased, ...previous];
+        const isUnheld = held !== undefined && held.holder === null && previous.length === 0;
         const slots = slotsOf(service, {
           placed,
           nowhere,
@@ -89,6 +91,17 @@ export function serviceStatuses(
     .toSorted((a, b) => compareText(a.row.name, b.row.name));
   const changed = withChanges(statuses, node);
   return withDependencies(changed, node.envView().services, exclusive);
+}
+
+/** A service that becomes exclusive keeps running its previous version, without a lease, until the rollout replaces it. */
+function runningWithoutLease(
+  instances: readonly InstanceRow[],
+  change: ServiceChange | undefined,
+): readonly InstanceRow[] {
+  if (change === undefined || change.isDone === true) return [];
+  const { follows, isExclusive } = change.former;
+  if (follows !== undefined || isExclusive === true) return [];
+  return instances.filter(({ state }) => state === 'running');
 }
 
 /** After an automatic rollback, the configuration still names the failed image. */

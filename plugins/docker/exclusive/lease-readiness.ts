@@ -100,7 +100,10 @@ export function unpreparedReason(
     if (later !== undefined) return { code: 'preparing', text: later };
     if (seen === null)
       return { code: 'preparing', text: `${instance.containerName} has not been created yet` };
-    if (!isThere)
+    // A container that predates the lease is replaced in a rollout step, and only the lease holder gets one.
+    const awaitsStep =
+      seen.isRunning && !(label.lease in seen.labels) && instance.replacement?.mayBegin === false;
+    if (!isThere && !awaitsStep)
       return { code: 'preparing', text: `${instance.containerName} is being recreated` };
     const { heldBackBy } = instance.exclusive ?? {};
     if (heldBackBy !== undefined)
