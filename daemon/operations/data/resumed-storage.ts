@@ -70,7 +70,7 @@ async function storageToResume(
   reports: readonly StorageReport[],
   isUnmounted: boolean,
 ): Promise<ObjectId | null> {
-  const { name, path, role, driver } = storage;
+  const { name, path, role } = storage;
   const reader = node.reader(envDoc(node));
   const reportOf = ({ id }: HostView): StorageReport | undefined =>
     reports.find(({ host }) => host.id === id);
@@ -113,13 +113,7 @@ async function storageToResume(
 
   const outdated = full.length === 0 ? null : `the outdated files on ${namesOf(full)}`;
   const better = outdated === null ? copies : lastCopies();
-  const replica = better.find(
-    ({ kind, host }) =>
-      kind === 'replica' &&
-      driver === 'sync' &&
-      host.roles.includes(role) &&
-      !isPinnedElsewhere(storage, host),
-  );
+  const replica = better.find((copy) => canResumeFrom(copy, storage));
   const previous = replica?.storage ?? unreported;
   if (previous === null) {
     if (better.length > 0) throw ignoredCopiesError(context, storage, better, outdated);
@@ -137,6 +131,11 @@ async function storageToResume(
     `${name} existed before, and ${resumes}; see \`trellis storage ls\`${context.editing?.commit ? '' : ', or use --empty to start without that data'}`,
   );
   return previous;
+}
+
+function canResumeFrom({ kind, host }: EarlierCopy, storage: Storage): boolean {
+  const mayRun = host.roles.includes(storage.role) && !isPinnedElsewhere(storage, host);
+  return kind === 'replica' && storage.driver === 'sync' && mayRun;
 }
 
 function namesOf(hosts: readonly HostView[]): string {

@@ -3,6 +3,7 @@ import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { yieldToEventLoop } from '../../../daemon/operations/yielding.ts';
 import type { ApplyAnswer } from '../../../daemon/answers/desired.ts';
 import type { TemplateList } from '../../../plugins/packages/answers.ts';
 import { credentials, serveRepositories, type Repositories } from '../../page/repositories.ts';
@@ -82,8 +83,14 @@ let world: PageWorld;
 let repositories: Repositories;
 let url: string;
 
-const run = async (line: string, answers = ['y']): Promise<string> =>
-  (await runLine(world, line, { answers, stepMs: 1 })).output;
+async function run(line: string, answers = ['y']): Promise<string> {
+  // A preview goes stale if the plan of the previous command is committed while it is shown.
+  for (let step = 0; step < 20; step++) {
+    world.pass(250);
+    await yieldToEventLoop();
+  }
+  return (await runLine(world, line, { answers, stepMs: 1 })).output;
+}
 const view = () => world.host(0).node.envView();
 const envOf = (service: string) => view().services.get(service)?.env;
 const passwordOf = (project: string) =>
