@@ -151,6 +151,7 @@ async function start(
       faultOf: (instance) => parts.containers.tracker.faultOf(instance),
       failingMs: (instance) => parts.containers.tracker.failingMs(instance),
       onGates: () => observer.gatesChanged(),
+      onStopped: (ids) => observer.containersStopped(ids),
     }),
     reconcile: async (given, signal) => {
       const desired = parts.hostPaths.follow(given);

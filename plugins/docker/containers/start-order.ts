@@ -228,6 +228,22 @@ export class StartOrder {
     return known?.spec === spec && known.run === run;
   }
 
+  /**
+   * Call this when the containers of a lease have stopped. Their storage may now be replaced with older data, so only
+   * the results in it can say which jobs have run.
+   */
+  async forgetStoredJobs(instances: readonly DesiredInstance[], view: View): Promise<void> {
+    const jobs = instances.filter(
+      (one) =>
+        replicatedStoragePath(one, view) !== null &&
+        this.#finishedRun(one.instance)?.work !== undefined,
+    );
+    if (jobs.length === 0) return;
+    await this.written();
+    for (const { instance } of jobs) this.#finished.set(instance, { spec: '', run: '' });
+    await this.#writes.add(() => this.#file.save(Object.fromEntries(this.#finished)));
+  }
+
   /** Whether the instance is known to have finished permanently with its current configuration. */
   hasEnded(instance: DesiredInstance, view: View): boolean {
     const isKnown = this.#finishedRun(instance.instance)?.spec === instance.spec;

@@ -29,7 +29,7 @@ import { gateDirOf } from './gate-processes.ts';
 import type { OpenGate } from './gates.ts';
 import { joinedIds, needsOneOf } from '../containers/joined-containers.ts';
 import { label } from '../labels.ts';
-import { stopLeaseContainers } from './lease-stop.ts';
+import { stopLeaseContainers, type StopListener } from './lease-stop.ts';
 import { type Known, isUpToDate, instancesOf } from './lease-readiness.ts';
 import { isReadyButForFaults, unpreparedReason } from './lease-readiness.ts';
 import { type Attempt, Restarts } from './restarts.ts';
@@ -330,7 +330,7 @@ export class Exclusive {
 
   // ---- Controls for the daemon ----
 
-  control(parts: Omit<Known, 'bindOf'> & { onGates(): void }): ExclusiveControl {
+  control(parts: Omit<Known, 'bindOf'> & StopListener & { onGates(): void }): ExclusiveControl {
     const known = { ...parts, bindOf: this.#options.bindOf, standby: this.standby };
     const endParts = { ...this.#options, ...parts, restarts: this.#restarts };
     return {

@@ -13,7 +13,11 @@ import type { Restarts } from './restarts.ts';
 import type { Tasks } from '../containers/tasks.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
 
-interface Parts extends Omit<ReconcilerParts, 'seen'>, Pick<Known, 'view' | 'seen'> {
+export interface StopListener {
+  onStopped(ids: readonly string[]): Promise<void>;
+}
+
+interface Parts extends Omit<ReconcilerParts, 'seen'>, StopListener, Pick<Known, 'view' | 'seen'> {
   readonly tasks: Tasks;
   readonly restarts: Restarts;
 }
@@ -80,4 +84,7 @@ async function stopThroughEngine(lease: string, parts: Parts, signal: AbortSigna
   for (const { id, names } of (await list()).filter(isActive))
     if ((await inspectContainer(parts.engine, id))?.State.Running === true)
       throw new Error(`${names[0] ?? id} is still running`);
+  const view = parts.view();
+  if (view !== null) await parts.startOrder.forgetStoredJobs(instancesOf(lease, view), view);
+  await parts.onStopped(found.map(({ container }) => container.id));
 }

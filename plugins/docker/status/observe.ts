@@ -161,6 +161,14 @@ export class Observer {
     });
   }
 
+  /** Updates the status at once, so that a restart that follows does not take stopped dependencies for ready. */
+  async containersStopped(ids: readonly string[]): Promise<void> {
+    const query = { listed: '', isListed: true, isRunning: false };
+    await Promise.all(ids.map((id) => this.#seen.inspect(id, query)));
+    this.#refresh();
+    this.#publish();
+  }
+
   /** Discards cached state and rescans, because events may have been lost. */
   relist(): void {
     this.#seen.doubt();

@@ -298,6 +298,7 @@ function unpreparedReason(
         faultOf: () => fault,
         failingMs: () => 0,
         onGates: () => undefined,
+        onStopped: () => Promise.resolve(),
       })
       .unpreparedReason(of)?.text ?? null
   );
@@ -332,6 +333,7 @@ test('may postpone creating standby containers, but not those that this host mus
     faultOf: () => null,
     failingMs: () => 0,
     onGates: () => undefined,
+    onStopped: () => Promise.resolve(),
   });
   const reported: string[] = [];
   const dueFor = (gate: GateState): number => {
@@ -387,6 +389,7 @@ test('treats the other containers as ready after one has failed to be created fo
         failingMs: (instance) =>
           typeof failingMs === 'number' ? failingMs : (failingMs[instance] ?? 0),
         onGates: () => undefined,
+        onStopped: () => Promise.resolve(),
       })
       .isReadyButForFaults(lease, isSharedFault);
   expect([1_000, 30_000].map((ms) => isReady([db, side], ms))).toEqual([false, true]);
