@@ -9,7 +9,9 @@ import { writeDurably } from '../../../daemon/system/atomic-file.ts';
 import { Layout } from './layout.ts';
 import { z } from 'zod';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdir } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
 import { defineState, readState } from '../../../daemon/system/state.ts';
 import type { StatePlace } from '../../api.ts';
@@ -173,8 +175,19 @@ export class PathRegistry {
 
   /** Deletes quarantined data. Returns false if there is none with this name. */
   async removeAside(path: string, name: string): Promise<boolean> {
-    const place = this.#at(path);
+    const place = (await this.withUnrecorded()).find((one) => one.path === path);
     return place !== undefined && (await new Layout(path, place.id).quarantined.remove(name));
+  }
+
+  /** Adds the paths of projects from before this host left a cluster, which can still have quarantined data. Their ID is ''. */
+  async withUnrecorded(): Promise<readonly Owned[]> {
+    const entries = (await orNull(readdir(projectsDir))) ?? [];
+    const paths = entries
+      .flatMap((entry) => /^\.(.+)\.trellis$/.exec(entry)?.[1] ?? [])
+      .map((name) => join(projectsDir, name));
+    const recorded = new Set(this.#all.map(({ path }) => basename(path)));
+    const others = paths.filter((path) => !recorded.has(basename(path)));
+    return [...this.#all, ...others.map((path) => ({ path, id: '' }))];
   }
 
   #at(path: string): PathRecord | undefined {

@@ -329,7 +329,7 @@ export class StoragePaths {
   }
 
   async scanQuarantine(): Promise<void> {
-    const lists = this.registry.all.map(async ({ path, id }) => {
+    const lists = (await this.registry.withUnrecorded()).map(async ({ path, id }) => {
       const found = await new Layout(path, id).quarantined.list();
       return found.map((data) => ({ storage: id, path, data }));
     });

@@ -90,7 +90,7 @@ interface Outage {
 function withCurrentLag(row: StorageCopyRow, { isCutOff, isStalled }: Outage): StorageCopyRow {
   const { state, lagMs, ageMs } = row;
   if (state !== 'replica' || lagMs === null) return row;
-  if (isCutOff) return { ...row, lagMs: null };
+  if (isCutOff || !row.isAlive) return { ...row, lagMs: null };
   if (isStalled && lagMs > 0) return { ...row, lagMs: lagMs + (ageMs ?? 0) };
   return row;
 }
