@@ -32,6 +32,7 @@ import { instanceRows } from '../../daemon/health/state/host-rows.ts';
 import { fillForkDirectory, removeForkData, spaceForFork } from './host/fork-data.ts';
 import { findReadable } from './operations/find-quarantined.ts';
 
+export { assertVolumesMatch } from './unmounted-volumes.ts';
 export type { StorageView } from './host/backup-view.ts';
 export type { ForkDataRequest } from './host/fork-data.ts';
 export type { KeptData } from './host/replicator.ts';

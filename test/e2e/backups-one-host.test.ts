@@ -67,3 +67,68 @@ volumes: { data: }\n`,
     expect(stdout).toMatch(new RegExp(`${name} +disk .* ${source}.* ok `));
   },
 );
+
+test('data from before a volume was renamed does not start a project empty', options, async () => {
+  const host = cluster.bed.host(0);
+  const run = (line: string) => host.mustExec(`trellis ${line} --yes`, { timeoutMs: 120_000 });
+  await host.mustExec('echo kept >/srv/trellis/shop/volumes/data/marker');
+  await run('backup run shop');
+  await run('storage snapshot shop old');
+  await host.mustExec(`sed -i "s/'data:/'rows:/; s/{ data: }/{ rows: }/" /root/shop/compose.yaml`);
+  await run('apply -f /root/shop/compose.yaml --wait');
+  const copy = 'storage copy shop volumes/data volumes/rows';
+  for (const line of [
+    'backup restore shop',
+    'storage rollback shop --to old',
+    'backup verify shop',
+  ])
+    expect(await cluster.trellis(0, [...line.split(' '), '--yes']), line).toMatchObject({
+      code: expect.toSatisfy((code) => code !== 0),
+      stderr: expect.stringContaining(copy),
+    });
+  for (const line of ['project stop shop --wait', 'backup restore shop', copy]) await run(line);
+  await run('project start shop --wait');
+  expect(await host.mustExec('trellis exec shop-writer -- cat /data/marker')).toBe('kept\n');
+});
+
+test(
+  'a job that runs again on older data waits for its dependency, or is retried',
+  options,
+  async () => {
+    const host = cluster.bed.host(0);
+    const run = (line: string) => host.mustExec(`trellis ${line} --yes`, { timeoutMs: 120_000 });
+    const compose = (version: number): string => `services:
+  db:
+    image: shop:1
+    command: [sh, -c, 'trap exit TERM; rm -f /ready; sleep 2; echo db >>/data/order; : >/ready; while :; do sleep 0.1; done']
+    healthcheck: { test: [CMD, sh, -c, 'test -e /ready'], interval: 1s }
+    volumes: ['data:/data']
+  migrate:
+    image: shop:1
+    command: [sh, -c, 'echo migrate${version} >>/data/order']
+    restart: 'no'
+    depends_on: { db: { condition: service_healthy } }
+    volumes: ['data:/data']
+  seed:
+    image: shop:1
+    command: [sh, -c, 'if [ -e /ran ] && [ ! -e /failed ]; then : >/failed; exit 1; fi; : >/ran; echo ${version} >/data/seed']
+    volumes: ['data:/data']
+  web:
+    image: shop:1
+    depends_on: { seed: { condition: service_completed_successfully } }
+volumes: { data: }\n`;
+    for (const version of [1, 2]) {
+      host.writeFile('/root/notes/compose.yaml', compose(version));
+      await run('apply -f /root/notes/compose.yaml --wait');
+      if (version === 1) await run('storage snapshot notes first');
+    }
+    await run('storage rollback notes --to first');
+    const order = async () =>
+      (await host.mustExec('cat /srv/trellis/notes/volumes/data/order')).trim().split('\n');
+    await eventually(async () => (await order()).length === 4, { withinMs: 60_000 });
+    expect(await order()).toEqual(['db', 'migrate1', 'db', 'migrate2']);
+    await eventually(() => host.readFile('/srv/trellis/notes/volumes/data/seed') === '2\n', {
+      withinMs: 60_000,
+    });
+  },
+);

@@ -4,7 +4,12 @@ import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
-import { replicateReplaced, storageDataKey, type KeptData } from '../../storage/service.ts';
+import {
+  assertVolumesMatch,
+  replicateReplaced,
+  storageDataKey,
+  type KeptData,
+} from '../../storage/service.ts';
 import { list } from '../restic/actions.ts';
 import { backupsKey } from '../service.ts';
 import { agentKey } from '../tasks/agent.ts';
@@ -49,6 +54,8 @@ export async function download(
     progress(`downloading backup ${given.id} (${formatBytes(bytes)})`);
     using _reports = reportProgress(context, directory, bytes);
     await writeBackup(restic, given, directory, { signal: stop, progress });
+    const title = `backup ${given.id}`;
+    await assertVolumesMatch(node.envView(), storage.name, { directory, title });
   };
   let isSwapping = false;
   const beforeSwap = (): void => {

@@ -10,6 +10,8 @@ import { findSnapshot, listSnapshots, snapshotRow } from './snapshot-list.ts';
 import type { RollbackAnswer, SnapshotAnswer, SnapshotRow } from './storage-answers.ts';
 import { withPluginError, type StorageParams } from './storage-plugin.ts';
 import { replicateReplaced } from '../service.ts';
+import { assertVolumesMatch } from '../unmounted-volumes.ts';
+import { Subvolumes } from '../host/btrfs/subvolumes.ts';
 import { withRestart } from './restarts.ts';
 import { storageKey } from '../host/running-storage.ts';
 import commands from '../commands.ts';
@@ -180,8 +182,11 @@ async function rollBack(
     const done = await runOn(context, primary, callOf('storage/rollback', params));
     return { ...done, snapshot };
   }
-  context.progress(`stopping the services of ${name} and rolling back`);
   const target = localSnapshot(tools, storage, snapshot.id);
+  const directory = (await Subvolumes.find(storage.path))?.filesOf(target.name);
+  if (directory !== undefined)
+    await assertVolumesMatch(node.envView(), name, { directory, title: describe(snapshot) });
+  context.progress(`stopping the services of ${name} and rolling back`);
   const before = await withRestart(context, { storage, host: primary }, () =>
     withPluginError(
       `roll back ${name}`,
