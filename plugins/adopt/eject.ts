@@ -116,6 +116,7 @@ function nextSteps(project: string, directory: string): readonly string[] {
     'to run it there: `docker compose up -d`; if an image is missing, run `docker load -i images.tar` first',
     `then remove it from Trellis with \`trellis down ${project}\``,
     `to go back instead, WITHOUT the writes under Docker Compose: \`docker compose down\`, then \`trellis project start ${project}\``,
+    `to return later WITH those writes, run \`trellis adopt ${project} --force\` after \`trellis down\`; \`trellis apply\` would start on the older data`,
     `warning: Docker Compose commands in an older directory of ${project} act on the new containers too, because the project name is the same`,
   ];
 }

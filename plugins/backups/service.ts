@@ -1,5 +1,4 @@
 /** What the backups plugin offers to other plugins and to `restore/`. */
-import { assertVolumesMatch } from '../storage/service.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
@@ -127,10 +126,7 @@ export async function openBackup(
   return {
     row,
     bytes: await backupBytes(restic, row.id, options),
-    async writeTo(directory, signal) {
-      await writeBackup(restic, row, directory, { ...options, signal });
-      await assertVolumesMatch(node.envView(), name, { directory, title: `backup ${row.id}` });
-    },
+    writeTo: (directory, signal) => writeBackup(restic, row, directory, { ...options, signal }),
   };
 }
 

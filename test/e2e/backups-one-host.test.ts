@@ -106,7 +106,6 @@ test(
   migrate:
     image: shop:1
     command: [sh, -c, 'echo migrate${version} >>/data/order']
-    restart: 'no'
     depends_on: { db: { condition: service_healthy } }
     volumes: ['data:/data']
   seed:
@@ -115,7 +114,9 @@ test(
     volumes: ['data:/data']
   web:
     image: shop:1
-    depends_on: { seed: { condition: service_completed_successfully } }
+    depends_on:
+      migrate: { condition: service_completed_successfully }
+      seed: { condition: service_completed_successfully }
 volumes: { data: }\n`;
     for (const version of [1, 2]) {
       host.writeFile('/root/notes/compose.yaml', compose(version));
@@ -130,5 +131,7 @@ volumes: { data: }\n`;
     await eventually(() => host.readFile('/srv/trellis/notes/volumes/data/seed') === '2\n', {
       withinMs: 60_000,
     });
+    await run('project start notes --wait');
+    expect(await run('project deployments notes')).not.toContain('unstable');
   },
 );

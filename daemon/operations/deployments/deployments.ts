@@ -100,9 +100,10 @@ export function crashingServices(node: NodeApi, project: string, nowMs: number):
   if (last === undefined || (last.result?.state ?? 'deployed') !== 'deployed') return [];
   if (nowMs - last.atMs > watchedMs && seen.get(project) !== last.id) return [];
   const { services } = node.envView();
-  const isCrashing = ({ service, restarts, lastEnd, isDue }: InstanceFact): boolean =>
+  const isCrashing = ({ service, restarts, lastEnd, isDue, isDone }: InstanceFact): boolean =>
     restarts >= 2 &&
     isDue !== true &&
+    isDone !== true &&
     last.services.includes(service) &&
     services.get(service)?.isEnabled === true &&
     services.get(service)?.run === undefined &&

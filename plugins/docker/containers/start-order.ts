@@ -1,7 +1,7 @@
 /**
  * Decides when containers may start. Before its first run, a container waits for its dependencies in the project, and
  * one that has finished permanently is not restarted. After a failover or a boot, everything else starts at once and
- * retries if it was too early, except for containers whose restart policy limits their retries.
+ * retries if it was too early, except for run-once jobs and containers whose restart policy limits their retries.
  *
  * A run-once job (`restart: never`, or one that others wait on to finish) is identified by the hash of its
  * configuration, on whichever host it ran. It runs again when its service changes, but not after a boot or on another
@@ -146,13 +146,13 @@ export class StartOrder {
   }
 
   /**
-   * Returns what an instance that could not retry indefinitely must wait for: its direct and indirect dependencies have
+   * Returns what a run-once job, or an instance with limited retries, must wait for: its direct and indirect dependencies have
    * to start again under the current lease. Their containers may still show the result of an earlier run.
    */
   awaitedToResume(instance: DesiredInstance, view: View): Reason<'dependency'> | null {
     if (this.#damageOf(instance, view) !== null) return damageWait;
     const { whenEnded = '' } = instance;
-    if (whenEnded !== 'never' && errorsMaxOf(whenEnded) === Number.POSITIVE_INFINITY) return null;
+    if (!isOnce(instance) && errorsMaxOf(whenEnded) === Number.POSITIVE_INFINITY) return null;
     const isReady = (other: DesiredInstance, condition: string): boolean =>
       this.hasEnded(other, view) ||
       (this.#factOf(other.instance)?.state === 'running' && this.#hasReached(other, condition));

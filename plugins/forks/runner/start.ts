@@ -16,7 +16,12 @@ import { secretSource, type DesiredInstance } from '../../api.ts';
 import { backupsKey, openBackup } from '../../backups/service.ts';
 import { dockerKey } from '../../docker/plugin.ts';
 import { readJobResults } from '../../docker/status/job-results.ts';
-import { forkDirectories, storageDataKey, type ForkDataRequest } from '../../storage/service.ts';
+import {
+  assertVolumesMatch,
+  forkDirectories,
+  storageDataKey,
+  type ForkDataRequest,
+} from '../../storage/service.ts';
 import { type HostAnswer, type ForkRow } from '../answers.ts';
 import type { ForkInfo } from '../fact.ts';
 import { forkRow } from '../rows.ts';
@@ -225,6 +230,8 @@ async function prepareData(
     await forkDirectories
       .fill(storage.path, found.bytes, data, (into, stop) => found.writeTo(into, stop))
       .catch(asObstacle);
+    const restored = { directory: fork.record.directory!, title: `backup ${found.row.id}` };
+    await assertVolumesMatch(parts.node.envView(), storage.name, restored);
     return text;
   }
   if (info.source !== info.project || !context.member.node.envView().storage.has(info.source)) {

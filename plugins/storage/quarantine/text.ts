@@ -11,7 +11,7 @@ const reasons: readonly (readonly [RegExp, string])[] = [
   [/^aside-before-convert/, 'files from before a conversion'],
   [/^aside-before-move/, 'files from before a move'],
   [/^aside-before-rollback/, 'data that a rollback replaced'],
-  [/^aside-replaced/, 'data that a restore replaced'],
+  [/^aside-replaced/, 'data that a restore or an adoption replaced'],
   [/^aside-snapshot-/, 'manual snapshot'],
 ];
 
