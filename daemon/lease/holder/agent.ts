@@ -236,7 +236,9 @@ export class LeaseAgent {
       return;
     }
     this.#reclaimUntilMs ??= turn.authorityMs + reclaimMs;
-    if (lease.desired?.isReplicated === true && turn.authorityMs < this.#reclaimUntilMs) return;
+    // If another host has held the lease since, this voter only missed the end of the park, and refuses that host.
+    const mayReclaim = lease.desired?.isReplicated === true && !lease.hints.isPast(message.epoch);
+    if (mayReclaim && turn.authorityMs < this.#reclaimUntilMs) return;
     lease.proposer.disown(from, electorate, session, message.epoch, turn);
   }
 
