@@ -256,7 +256,11 @@ export const clusterCommands = section('cluster', {
         isName: true,
       }),
       roleFlag,
-      metaFlag,
+      {
+        ...metaFlag,
+        summary:
+          'Metadata that is only displayed; for sites and placement, use `invite --meta` or `host set`',
+      },
     ],
     examples: [
       'trellis join --code-file invite.json',
