@@ -42,6 +42,9 @@ export function withLeaseWaits(
         cause: `cannot determine whether ${name} is running: no quorum`,
         todo: quorumAdvice(world) ?? 'bring the offline hosts back online, or check the network',
       });
+    // A takeover needs a quorum too.
+    const voters = lacksQuorum && status.judged.code === 'copy' ? quorumAdvice(world) : null;
+    if (voters) return explained(status, { todo: voters });
     const isExplained =
       status.judged.code === 'copy' || (condition !== 'starting' && status.judged.code !== 'host');
     const wait = isExplained ? null : leaseWait(status, subject, world, instances);
