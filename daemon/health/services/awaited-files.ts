@@ -85,7 +85,7 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
     storage: storage.name,
     path: storage.path,
     next: next === undefined ? null : describeCopy(next),
-    spareHost: all.find(({ host, isAlive }) => isAlive && eligible.includes(host))?.name,
+    spareHost: all.find(({ host, isAlive }) => isAlive && able.some(({ id }) => id === host))?.name,
     formerStandby: next === undefined ? formerStandbyOf(node, storage) : undefined,
     hasBackups: storage.backup !== undefined,
     isCopied: true,
