@@ -32,7 +32,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
     project/forks project/fork-settings
     project/deployments storage/measure git/ls image/outdated project/grants token/ls project/adoptable project/host-dirs
-    project/owners oidc/show`,
+    project/owners oidc/show project/templates project/template-of`,
   operator: `
     address/rm alert/ack backup/check backup/cluster backup/download backup/restore backup/resume backup/run
     backup/write cert/put cert/renew cert/rm cert/store change/publish change/revert change/rm channel/test
@@ -58,9 +58,10 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     hw/reboot hw/release hw/rescue lease/force-active pool/add pool/prepare pool/rm repository/add
     repository/add-key repository/identify repository/init repository/rm system/build system/cancel system/rm system/update task/kill
     task/log task/ls task/read task/report task/run task/start task/stop upgrade/cancel upgrade/rollback
-    site/take-over upgrade/start project/grant project/revoke project/adopt project/import-dir project/copy-dir`,
+    site/take-over upgrade/start project/grant project/revoke project/adopt project/import-dir project/copy-dir
+    project/catalog`,
   clusterAdmin: `
-    git/previews
+    git/previews git/inspect
     env/chain env/create env/rm link/add link/allow link/rm operator/add operator/grant operator/rm totp/require
     totp/reset git/add git/rm git/webhook image/auto-update token/create token/rm oidc/set oidc/map oidc/unmap oidc/off`,
   nobody: `

@@ -60,6 +60,7 @@ export async function readParams(
     'project/ground': [{ project: 'shop' }],
     'project/host-dirs': [{ project: 'shop' }],
     'project/show': [{ project: 'shop' }],
+    'project/template-of': [{ project: 'shop' }],
     'project/variables': [{ source: 'shop' }],
     'project/versions': versions.map(({ version }) => ({ project: 'shop', version })),
     'role/show': [{ role: 'web' }],
