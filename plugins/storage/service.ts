@@ -31,8 +31,9 @@ import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
 import { instanceRows } from '../../daemon/health/state/host-rows.ts';
 import { fillForkDirectory, removeForkData, spaceForFork } from './host/fork-data.ts';
 import { findReadable } from './operations/find-quarantined.ts';
+import { assertVolumesMatch } from './unmounted-volumes.ts';
 
-export { assertVolumesMatch } from './unmounted-volumes.ts';
+export { assertVolumesMatch };
 export type { StorageView } from './host/backup-view.ts';
 export type { ForkDataRequest } from './host/fork-data.ts';
 export type { KeptData } from './host/replicator.ts';

@@ -76,6 +76,8 @@ test('storage ls shows the primary and the lag of each replica', async () => {
   leases.hold(`storage/prod/${id}`, 3, { title: 'storage dbdata' });
   node.setFact('storage', 'h1', copy({ state: 'active', lagMs: 0, isInSync: true }));
   node.setFact('storage', 'h2', copy({ state: 'replica', lagMs: 900, isInSync: true, version: 8 }));
+  const before = (await runOperation(all, 'storage/ls', {}, { node, leases })) as StorageRow[];
+  expect(before[0]?.hosts[1]).toMatchObject({ host: 'h2', lagMs: 900 });
   node.host('h2').liveness = 'dead';
 
   const rows = (await runOperation(all, 'storage/ls', {}, { node, leases })) as StorageRow[];
@@ -84,7 +86,7 @@ test('storage ls shows the primary and the lag of each replica', async () => {
   ]);
   expect(rows[0]?.hosts).toMatchObject([
     { host: 'h1', state: 'active', isAlive: true, epoch: 3, version: 9, lagMs: 0, bytes: 7 },
-    { host: 'h2', state: 'replica', isAlive: false, version: 8, lagMs: 900, isInSync: true },
+    { host: 'h2', state: 'replica', isAlive: false, version: 8, lagMs: null, isInSync: true },
     { host: 'h3', state: 'unknown', lagMs: null, isInSync: false, ageMs: null },
   ]);
 });
