@@ -14,7 +14,6 @@ const forOtherHost = /^(leave|join|init|invite|lease yield(?! --undo))\b/;
 const carriesData = /^(project (stop|start)|storage copy) /;
 /** How long a database may take to start after the command that was meant to start it. */
 const startMsMax = 30_000;
-export const reportedWithinMs = 60_000;
 /** How many causes of one outage are dealt with in turn. */
 const roundsMax = 3;
 
@@ -145,14 +144,9 @@ async function follow(run: Run, host: HostState, finding: Finding): Promise<bool
       const projects = await run.operator.query<{ name: string }[]>(host.name, 'project ls');
       if (projects?.every((one) => one.name !== name) === true) continue;
     }
-    const nextOutage = async (): Promise<Finding | undefined> =>
-      (await outagesOn(run, host)).find((one) => clientsDownIn(run, one).includes(client));
-    // A new cause has as long to be reported as it has in the Truth check.
-    if (!mustStart && (await nextOutage()) === undefined) {
-      await run.wait(reportedWithinMs - startMsMax);
-      if (client.isServed) continue;
-    }
-    const next = await nextOutage();
+    const next = (await outagesOn(run, host)).find((one) =>
+      clientsDownIn(run, one).includes(client),
+    );
     // An outage can have several causes, each with its own advice.
     if (mustStart || next === undefined || next.todo === finding.todo)
       throw fail(`\`${first}\` did not start ${name}: ${next?.text ?? 'no finding says why'}`);

@@ -17,7 +17,7 @@ import { isOnVolume, rentedHost, role, copiesPerProject } from './setup.ts';
 import { Violation } from './state.ts';
 import type { CommandStep } from './steps.ts';
 import { checkGit } from './git.ts';
-import { pushCommit, restoreFirstVersion } from './versions.ts';
+import { restoreFirstVersion } from './versions.ts';
 import { untilCopiesAreSpread } from './copies.ts';
 
 /** How long the cluster gets to recover before each round of advice. */
@@ -38,9 +38,6 @@ export async function checkRecovery(run: Run, commands: readonly CommandStep[]):
   run.unsettledUntilMs = Number.POSITIVE_INFINITY;
   await run.wait(reconnectMs);
   for (const step of commands) if (step.line.startsWith('leave')) await finishLeave(run, step);
-  // The manual says that a commit is not undone if it was deployed while its services were stopped.
-  const hasStopped = commands.some(({ line }) => /^(service|project) stop shop/.test(line));
-  if (hasStopped && run.state.isCommitBroken) pushCommit(run, []);
   for (const client of run.clients) await recover(run, client, commands);
   await checkGit(run);
 }

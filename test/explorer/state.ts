@@ -33,8 +33,6 @@ export class State {
   /** The edits in the operator's files, for each project whose files have ever been edited. */
   readonly edits = new Map<Project, readonly Edit[]>();
   hasEditedImage = false;
-  /** Whether the newest commit fails when it starts. */
-  isCommitBroken = false;
   /** Whether a step has offered another version of `shop`. */
   hasOtherVersions = false;
   /** The settings of `shop` that were changed last. Null if the outcome of a change is unknown. */

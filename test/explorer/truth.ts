@@ -5,12 +5,13 @@
 import type { Finding } from '../../daemon/answers/finding.ts';
 import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
-import { checkAdvice, reportedWithinMs } from './advice.ts';
+import { checkAdvice } from './advice.ts';
 import type { Client } from './client.ts';
 import { outputOf } from './operator.ts';
 import type { Run } from './run.ts';
 import { Violation, type HostState } from './state.ts';
 
+const reportedWithinMs = 60_000;
 /** The accuracy that the manual gives for the lag, and one step of a slow daemon's timers. */
 const lagMarginMs = 3_500;
 /** A raised alert must still be there after this time. */

@@ -28,7 +28,6 @@ export function pushCommit(run: Run, edits: readonly Edit[]): boolean {
   identity.noteRequest(cluster.nowMs());
   state.autoUpdated.add(project.name);
   secret.isCommitted = true;
-  state.isCommitBroken = mayBeUndone(edits);
   cluster.pushCommit!(operator.filesOf(project, edits));
   return true;
 }
