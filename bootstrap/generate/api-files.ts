@@ -17,8 +17,11 @@ export async function sourceStamp(): Promise<string> {
   const files = globSync('{crdt,daemon,plugins,bootstrap/generate/api-description}/**/*.ts', {
     cwd: root,
   });
-  for (const file of files.toSorted())
-    if (!file.includes('/ui/')) hash.update(await readFile(path.join(root, file)));
+  // The types file holds the stamp, so it would never be up to date if it were hashed too.
+  const sources = files.filter(
+    (file) => !file.includes('/ui/') && path.join(root, file) !== typesFile,
+  );
+  for (const file of sources.toSorted()) hash.update(await readFile(path.join(root, file)));
   return `// Source: ${hash.digest('hex')}\n`;
 }
 

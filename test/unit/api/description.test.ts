@@ -8,6 +8,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { fastify } from 'fastify';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { sourceStamp, typesFile } from '../../../bootstrap/generate/api-files.ts';
 import { runtimeFiles } from '../../../bootstrap/release/build.ts';
 import type { ApiContext } from '../../../daemon/api/context.ts';
 import { EventFollowers } from '../../../daemon/api/events.ts';
@@ -233,4 +234,8 @@ test("the web UI's API client handles typed responses, streams, progress and err
   } finally {
     setDefaultCACertificates(before);
   }
+});
+
+test('the generated files count as up to date once they are written, so that builds can be cached', async () => {
+  expect(readFileSync(typesFile, 'utf8').split('\n', 1)).toEqual([(await sourceStamp()).trim()]);
 });
