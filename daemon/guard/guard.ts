@@ -31,6 +31,7 @@ import { DesiredFile, DurableLog, isFirstOfBoot } from './memory/durable-state.t
 import { VolatileStore } from './memory/volatile-store.ts';
 import { Mesh } from './mesh/mesh.ts';
 import { AutoPark } from './auto-park.ts';
+import { StoppedWorkloads } from './stopped-workloads.ts';
 import type { GuardCore } from '../lease/core.ts';
 
 export interface GuardParts extends Omit<FencingParts, 'table' | 'openUntilMs'> {
@@ -56,6 +57,7 @@ export class Guard {
   readonly #run: CoreRunner;
   readonly #mesh: Mesh;
   readonly #autoPark: AutoPark;
+  readonly #stoppedWorkloads: StoppedWorkloads;
   readonly #clients: Clients;
   readonly #commands: Commands;
   #isStopped = false;
@@ -102,6 +104,7 @@ export class Guard {
         this.#run.desired?.leases.find((lease) => lease.name === name)?.isReplicated === true,
       say: () => this.#announceStopping(),
     });
+    this.#stoppedWorkloads = this.#makeStoppedWorkloads();
     this.#clients = this.#makeClients();
     this.#commands = new Commands({
       log,
@@ -284,12 +287,25 @@ export class Guard {
     return others.length > 0;
   }
 
+  #makeStoppedWorkloads(): StoppedWorkloads {
+    return new StoppedWorkloads({
+      nowMs: () => this.#parts.clocks.monoMs(),
+      desired: () => this.#run.desired,
+      status: () => this.#run.status(),
+      isEmpty: (gate) => this.#fencing.gates?.look(gate) === 'empty',
+      ask: (command) => this.#commands.ask(command),
+    });
+  }
+
   #makeClients(): Clients {
     return new Clients(this.#log, {
       onDesired: (desired) => this.#onDesired(desired),
       onCommand: (id, command) => this.#commands.on(id, command),
       onTestGate: (answer) => void this.#testGate(answer),
-      onDaemon: (isConnected) => this.#run.onDaemon(isConnected),
+      onDaemon: (isConnected) => {
+        this.#run.onDaemon(isConnected);
+        this.#stoppedWorkloads.onDaemon(isConnected);
+      },
       onAbandoned: (names) => this.#commands.abandon(names),
       status: () => this.#status(),
       leasePort: () => this.#mesh.port,
@@ -342,6 +358,7 @@ export class Guard {
     this.#run.keepHistory();
     void this.#effects.repair(() => this.#parts.clocks.now().authorityMs);
     this.#effects.keepShut();
+    this.#stoppedWorkloads.check();
   }
 
   async #retryFencingTests(): Promise<void> {

@@ -87,6 +87,26 @@ describe("on the lease holder's host", { timeout: 600_000 }, () => {
     expect(await round(['daemon'])).toEqual({ isSame: true });
   });
 
+  it('if the workload stops while the daemon is dead, the other hosts report it, and it starts with the daemon', async () => {
+    const index = await rig.holder();
+    const other = (index + 1) % 3;
+    const before = await rig.waitWriting();
+    await rig.cluster.login(other);
+    await kill(index, 'daemon');
+    await rig.cluster.bed.host(index).mustExec('docker kill $(docker ps -q)');
+    await eventually(
+      async () => (await rig.cluster.trellis(other, ['status'])).stdout.includes('is down'),
+      { withinMs: 90_000, everyMs: 3_000, what: 'another host reports the outage' },
+    );
+    await replace(index, 'daemon');
+    await rig.cluster.login(index);
+    await rig.waitReady();
+    const after = await rig.waitWriting({ sinceMs: monotonicMs() });
+    expect(after.host).toBe(before.host);
+    expect(after.epoch).toBeGreaterThan(before.epoch);
+    rig.expectNoOverlap();
+  });
+
   it('if the guard dies and restarts, two workloads never run at once', async () => {
     await round(['guard']);
   });

@@ -26,6 +26,7 @@ export interface RaisedAlert extends Alert {
 }
 
 export const serviceAlertKind = 'service-down';
+export const leaseAlertKind = 'all-failed';
 
 /** The maximum number of active alerts per host. Beyond it, alerts about services are left out first. */
 export const alertsMax = 64;

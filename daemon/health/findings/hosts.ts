@@ -14,7 +14,7 @@ import {
   statement,
   type Draft,
 } from './draft.ts';
-import { leaseAlertKind } from './services.ts';
+import { leaseAlertKind } from '../alerts/alert.ts';
 import { objectRefs, problemId } from '../../base/problem.ts';
 import { withMore } from '../../../crdt/listed.ts';
 
@@ -94,14 +94,21 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
       ...alertRefs(alerts),
     ],
     text: line(own?.text ?? 'is unreachable', ...describeImpact(seen, host, still, isReported)),
-    todo:
-      own === undefined
-        ? `${todo}. If ${name} has a new address: \`trellis host reconnect ${name} ADDRESS\``
-        : todo,
+    todo: own === undefined ? withLikelyCause(seen, name, todo) : todo,
     since: seen.silentSince.get(name) ?? null,
     alerts: still.flatMap(({ alert }) => alert ?? []),
     isMore: true,
   };
+}
+
+/** If the guard of an unreachable host still responds, the host is on and has kept its address. */
+function withLikelyCause({ world }: Situation, name: string, todo: string): string {
+  const isOn = world.status?.voters.some(
+    ({ host, isReachable }) => isReachable && world.names.get(host) === name,
+  );
+  return isOn === true
+    ? `${name} is on, so start its daemon (with systemd: \`systemctl start trellis\`). Otherwise, ${todo}`
+    : `${todo}. If ${name} has a new address: \`trellis host reconnect ${name} ADDRESS\``;
 }
 
 /** Returns the advice of the services that are down, which asks only once to bring the host back. */

@@ -1,6 +1,6 @@
 /** Findings for failing services, leases without a holder, and storage whose primary data is missing. */
 import type { ServiceRow } from '../../answers/service.ts';
-import { serviceAlertKind } from '../alerts/alert.ts';
+import { leaseAlertKind, serviceAlertKind } from '../alerts/alert.ts';
 import type { Situation } from '../situation.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
 import { alertRefs, line, findingRanks, statement, type Draft } from './draft.ts';
@@ -84,8 +84,6 @@ export function idleFindings(seen: Situation): Draft[] {
 function isJob({ world }: Situation, name: string): boolean {
   return world.node.envView().services.get(name)?.run !== undefined;
 }
-
-export const leaseAlertKind = 'all-failed';
 
 /** Creates the finding for a failing service. `waiting` lists the services that depend on it. */
 function serviceFinding(

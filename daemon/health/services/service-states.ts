@@ -3,7 +3,12 @@
  * instance is down, whether or not a cause is known. Every view of services derives from `serviceStates`.
  */
 import type { Reason } from '../../../crdt/reason.ts';
-import { alertsOfAll, serviceAlertKind, type RaisedAlert } from '../alerts/alert.ts';
+import {
+  alertsOfAll,
+  leaseAlertKind,
+  serviceAlertKind,
+  type RaisedAlert,
+} from '../alerts/alert.ts';
 import { instanceRows } from '../state/host-rows.ts';
 import { guardedServices, type LeaseWorld } from '../state/lease-view.ts';
 import type { RowCache } from '../state/row-cache.ts';
@@ -28,7 +33,10 @@ export function serviceStates(
     const { name } = own.row;
     const status = withOutsideCheck(own, outside.get(name));
     if (isServiceHealthy(status.row)) return status;
-    return withCauses(status, awaitedBy(status, byName), raised.get(`${serviceAlertKind}:${name}`));
+    const alert =
+      raised.get(`${serviceAlertKind}:${name}`) ??
+      raised.get(`${leaseAlertKind}:${status.judged.details?.['lease']}`);
+    return withCauses(status, awaitedBy(status, byName), alert);
   });
 }
 
@@ -59,7 +67,7 @@ function awaitedBy(
   return [...chain].slice(1);
 }
 
-/** A service stops counting as starting once its alert is raised, or a service that it waits for has failed. */
+/** A service stops counting as starting once its alert or that of its lease is raised, or a service that it waits for has failed. */
 function withCauses(
   status: ServiceStatus,
   awaited: readonly ServiceStatus[],
