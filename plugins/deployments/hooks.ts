@@ -5,12 +5,12 @@ import type { Check } from '../../daemon/health/check.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { confirmCommand } from '../../daemon/answers/deployment.ts';
 import {
-  crashingServices,
   hasAutomation,
   heldDeployment,
-  lastApplied,
+  openDeployment,
   rollbackCommand,
   titleOf,
+  unstableDeployment,
 } from '../../daemon/operations/deployments/deployments.ts';
 
 function about(project: string) {
@@ -36,17 +36,20 @@ function held(node: NodeApi): ReturnType<Check['find']> {
 
 function unstable(node: NodeApi, nowMs: number): ReturnType<Check['find']> {
   return [...node.envView().storage.keys()].flatMap((project) => {
-    const services = crashingServices(node, project, nowMs);
-    const last = lastApplied(node, project);
-    if (services.length === 0 || last === undefined) return [];
+    const found = unstableDeployment(node, project, nowMs);
+    if (found === null) return [];
+    const { deployment, services } = found;
     // An automatic deployment that is still open rolls itself back, and reports its own failure.
-    if (last.result === null && hasAutomation(node, last.operator)) return [];
+    const isOpen = openDeployment(node, project)?.id === deployment.id;
+    if (isOpen && hasAutomation(node, deployment.operator)) return [];
     const logs = `see \`trellis logs ${services[0]}\``;
     return {
       ...about(project),
-      subject: `${project}@${last.number}`,
-      text: `${titleOf(last)} is unstable: ${firstOf(services)} ${services.length === 1 ? 'keeps' : 'keep'} crashing`,
-      todo: last.isFirst ? logs : `${logs}, or undo it with \`${rollbackCommand(last)}\``,
+      subject: `${project}@${deployment.number}`,
+      text: `${titleOf(deployment)} is unstable: ${firstOf(services)} ${services.length === 1 ? 'keeps' : 'keep'} crashing`,
+      todo: deployment.isFirst
+        ? logs
+        : `${logs}, or undo it with \`${rollbackCommand(deployment)}\``,
     };
   });
 }

@@ -15,7 +15,6 @@ import {
   type DeploymentSummary,
 } from '../../answers/deployment.ts';
 import {
-  crashingServices,
   deploymentsOf,
   hasAutomation,
   heldDeployment,
@@ -23,6 +22,7 @@ import {
   openDeployment,
   rollbackCommand,
   snapshotOf,
+  unstableDeployment,
 } from './deployments.ts';
 import { isPlanStale } from '../../health/plans/waiting-steps.ts';
 
@@ -45,7 +45,6 @@ export function observedState(node: NodeApi, { services, restoresData }: Deploym
 
 function stateOf(node: NodeApi, deployment: Deployment, nowMs: number): State {
   const { project, id, trigger, result, operator } = deployment;
-  const [latest] = deploymentsOf(node, project).filter(({ isApplied }) => isApplied);
   const isOpen = openDeployment(node, project)?.id === id;
   if (result?.state === 'held' || result?.state === 'confirmed') {
     if (heldDeployment(node, project, trigger)?.id !== id) return 'superseded';
@@ -53,7 +52,7 @@ function stateOf(node: NodeApi, deployment: Deployment, nowMs: number): State {
   }
   const isContinued = deployment.isAutomatic ? hasAutomation(node, operator) : result !== null;
   if (isOpen && isContinued) return 'rolling-out';
-  if (latest?.id === id && crashingServices(node, project, nowMs).length > 0) return 'unstable';
+  if (unstableDeployment(node, project, nowMs)?.deployment.id === id) return 'unstable';
   if (isOpen) return observedState(node, deployment);
   return result === null || result.state === 'undoing' ? 'superseded' : result.state;
 }

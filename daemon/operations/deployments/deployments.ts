@@ -94,29 +94,53 @@ export function dataAdvice(node: NodeApi, deployment: Deployment): string | null
   return snapshot !== null && hasData ? restoreAdvice(deployment, snapshot) : null;
 }
 
-/** Lists the services that have kept crashing since soon after the project's last deployment. */
-export function crashingServices(node: NodeApi, project: string, nowMs: number): readonly string[] {
-  const [last, seen] = [lastApplied(node, project), seenUnstable(node)];
-  if (last === undefined || (last.result?.state ?? 'deployed') !== 'deployed') return [];
-  if (nowMs - last.atMs > watchedMs && seen.get(project) !== last.id) return [];
+interface Unstable {
+  readonly deployment: Deployment;
+  readonly services: readonly string[];
+}
+
+/** Finds the newest deployment that was the last to change a service which has kept crashing since soon afterward. */
+export function unstableDeployment(node: NodeApi, project: string, nowMs: number): Unstable | null {
+  const seen = seenUnstable(node);
+  const changedLater = new Set<string>();
+  for (const deployment of deploymentsOf(node, project).filter(({ isApplied }) => isApplied)) {
+    const { id, atMs, result } = deployment;
+    const own = deployment.services.filter((name) => !changedLater.has(name));
+    for (const name of own) changedLater.add(name);
+    const isWatched = nowMs - atMs <= watchedMs;
+    if ((result?.state ?? 'deployed') !== 'deployed') continue;
+    if (!isWatched && seen.get(project) !== id) continue;
+    const services = crashingSince(node, own, Math.max(atMs, nowMs - watchedMs));
+    if (services.length > 0) {
+      seen.set(project, id);
+      return { deployment, services };
+    }
+    if (!isWatched) seen.delete(project);
+  }
+  return null;
+}
+
+function crashingSince(
+  node: NodeApi,
+  names: readonly string[],
+  sinceMs: number,
+): readonly string[] {
   const { services } = node.envView();
   const isCrashing = ({ service, restarts, lastEnd, isDue, isDone }: InstanceFact): boolean =>
     restarts >= 2 &&
     isDue !== true &&
     isDone !== true &&
-    last.services.includes(service) &&
+    names.includes(service) &&
     services.get(service)?.isEnabled === true &&
     services.get(service)?.run === undefined &&
-    (lastEnd?.atMs ?? 0) > Math.max(last.atMs, nowMs - watchedMs);
-  const names = node
+    (lastEnd?.atMs ?? 0) > sinceMs;
+  const crashing = node
     .hosts()
     .filter(isOnline)
     .flatMap((host) => node.fact(instancesTopic, host.node)?.value.instances ?? [])
     .filter(isCrashing)
     .map(({ service }) => service);
-  if (names.length > 0) seen.set(project, last.id);
-  else if (nowMs - last.atMs > watchedMs) seen.delete(project);
-  return [...new Set(names)].toSorted();
+  return [...new Set(crashing)].toSorted();
 }
 
 export function rollbackCommand({ project, number }: Deployment): string {
