@@ -4,6 +4,7 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
+import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
@@ -44,10 +45,30 @@ export function protectionOf(
     unplaceable: new Set(planned.plan.unplaceable.map(({ service }) => service)),
   };
   const judge = judgeOf(scope);
+  const unplanned = proposal === undefined ? unplannedIn(scope) : null;
   return groupsIn(planned.inputs)
     .filter((group) => project === undefined || (group.name === project && !group.isStandalone))
     .filter((group) => isLocal !== true || runsHere(scope, group))
-    .map((group) => verdictOf(group, judge(group)));
+    .map((group) => verdictOf(group, judge(group), unplanned?.get(group.name)));
+}
+
+/** Finds the projects with services that the committed plan lacks. No host would start those. */
+function unplannedIn({ world, inputs }: Scope): ReadonlyMap<string, Found> {
+  const planned = new Set(inputs.services.map(({ id }) => id));
+  const missing = world.view.services
+    .values()
+    .filter(({ id, isEnabled }) => isEnabled && !planned.has(id));
+  return new Map(
+    [...Map.groupBy(missing, ({ source }) => source)].map(([project, services]) => [
+      project,
+      {
+        code: 'unplanned',
+        kind: 'known',
+        text: `is incomplete because the plan does not include ${listed(services.map(({ name }) => name))} yet`,
+        remedy: 'run `trellis plan`',
+      },
+    ]),
+  );
 }
 
 function committed({ node }: LeaseWorld): NonNullable<ProtectionOptions['proposal']> | null {
@@ -194,9 +215,13 @@ const unchecked: Found = {
   remedy: 'run `trellis findings`, and follow the finding `plugin-error`',
 };
 
-function verdictOf({ name, isStandalone }: Group, judgment: Judgment): Protection {
+function verdictOf(
+  { name, isStandalone }: Group,
+  judgment: Judgment,
+  unplanned?: Found,
+): Protection {
   const { found, standbys } = judgment;
-  const all = found.flatMap((one): readonly ProtectionReason[] =>
+  const all = [...found, unplanned ?? null].flatMap((one): readonly ProtectionReason[] =>
     one === null ? [] : [{ kind: 'configured', subject: name, ...one }],
   );
   const reasons = [

@@ -62,8 +62,14 @@ function keepsOtherSpec(
   if (firstStart === 'pending' && runs?.spec === wanted.spec) return false;
   if (runs?.isActive === true) return isRunningOther && runs.spec !== wanted.spec;
   // A stopped instance starts with the old version until the new one has proved to work. During a rollback it always
-  // gets the rollback target, because the other version is the one that failed.
-  return !isProven && !goal.wanted.isFormer;
+  // gets the rollback target, because the other version is the one that failed. Nor does it return to data that the new
+  // version may have left already, because the rollout would then hide what it writes there.
+  return !isProven && !goal.wanted.isFormer && writableData(wanted) === writableData(other);
+}
+
+function writableData({ mounts = [] }: DesiredInstance): string {
+  const writable = mounts.filter(({ isReadOnly }) => !isReadOnly);
+  return JSON.stringify(writable.map(({ source, target }) => [source, target]));
 }
 
 /** Whether the user ruled out a rollback, and the new image may have migrated the service's data. */

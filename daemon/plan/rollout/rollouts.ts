@@ -229,12 +229,15 @@ export class Rollouts {
       const isBusy = this.#own.busy.get(slotKey(id, slot))?.revision === revision;
       const isActive = instance !== undefined && hasContainer(instance) && !isBroken(instance);
       const isAtOnce = !isInTurns || goal.change?.isNow === true;
+      // The container of a removed service with the same name would never get a rollout step.
+      const isDispensable =
+        instance !== undefined && (isBroken(instance) || instance.serviceId !== id);
       return {
         goal: isAtOnce ? { ...goal, other: null } : goal,
         runs: instance === undefined ? null : { spec: instance.spec, isActive },
         firstStart: firstStartOf(instance, goal, this.#hosts.instances()),
         isBusy,
-        mayBegin: isBusy || isAtOnce || (instance !== undefined && isBroken(instance)),
+        mayBegin: isBusy || isAtOnce || isDispensable,
         hasRefused: instance !== undefined && hasRejectedTarget(instance, goal),
         isProven: this.#proven.has(`${id} ${revision}`),
         lease: rolloutLeaseOf(this.#options.env(), id),
