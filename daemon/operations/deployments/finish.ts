@@ -93,7 +93,8 @@ export async function finish(
   }
   const again = await outcomeOf(context, deployment);
   const previous = again === null ? 'runs again' : `fails too: ${again.reason}`;
-  await end(again ? 'failed' : 'rolled-back', `${cause}; the previous version ${previous}`);
+  // The outcome comes first, because a notification cuts a long cause off.
+  await end(again ? 'failed' : 'rolled-back', `the previous version ${previous}. Cause: ${cause}`);
 }
 
 async function outcomeOf(context: OperationContext, of: Deployment): Promise<Failure | null> {
