@@ -27,7 +27,7 @@ export function DeploymentList({ rows }: DeploymentsProps) {
           </>,
           <>
             #{row.number} <Commit of={row.commit} />{' '}
-            {row.error && capitalizeMessage(withoutOutput(row.error).slice(0, 120))}
+            {row.error && capitalizeMessage(withoutOutput(row.error).slice(0, 200))}
           </>,
         ),
         Status: <DeploymentBadge state={row.state} />,
