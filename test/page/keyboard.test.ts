@@ -258,6 +258,8 @@ describe.each([
   test('warns before deleting quarantined data', async () => {
     const keyboard = await openKeyboard();
     await keyboard.press('g', 'd');
+    // Snapshots have such a button too.
+    await keyboard.reach(/^Restore…$/);
     await keyboard.use(/^Delete/);
     await keyboard.page.getByRole('dialog').getByText('may exist nowhere else').waitFor();
   });
