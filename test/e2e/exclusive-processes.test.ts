@@ -87,23 +87,20 @@ describe("on the lease holder's host", { timeout: 600_000 }, () => {
     expect(await round(['daemon'])).toEqual({ isSame: true });
   });
 
-  it('if the workload stops while the daemon is dead, the other hosts report it, and it starts with the daemon', async () => {
+  it('if the workload stops while the daemon is dead, it starts on another host', async () => {
     const index = await rig.holder();
-    const other = (index + 1) % 3;
+    const host = rig.cluster.bed.host(index);
     const before = await rig.waitWriting();
-    await rig.cluster.login(other);
     await kill(index, 'daemon');
-    await rig.cluster.bed.host(index).mustExec('docker kill $(docker ps -q)');
-    await eventually(
-      async () => (await rig.cluster.trellis(other, ['status'])).stdout.includes('is down'),
-      { withinMs: 90_000, everyMs: 3_000, what: 'another host reports the outage' },
-    );
-    await replace(index, 'daemon');
+    try {
+      await host.mustExec('docker kill $(docker ps -q)');
+      const next = await rig.waitWriting({ notBy: host.name, sinceMs: monotonicMs() });
+      expect(next.epoch).toBeGreaterThan(before.epoch);
+    } finally {
+      await replace(index, 'daemon');
+    }
     await rig.cluster.login(index);
     await rig.waitReady();
-    const after = await rig.waitWriting({ sinceMs: monotonicMs() });
-    expect(after.host).toBe(before.host);
-    expect(after.epoch).toBeGreaterThan(before.epoch);
     rig.expectNoOverlap();
   });
 
