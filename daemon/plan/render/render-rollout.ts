@@ -1,7 +1,7 @@
 /**
  * Chooses the old or new spec for an instance during a rollout. A running instance keeps its spec until the rollout
  * coordinator permits its replacement. An instance that is not running starts with the new spec if that is ready
- * elsewhere, and otherwise with the previous one. All functions in this module are pure.
+ * elsewhere or has other writable mounts, and otherwise with the previous one. All functions in this module are pure.
  */
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { DesiredInstance } from '../../../plugins/api.ts';
