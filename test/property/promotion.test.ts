@@ -104,7 +104,7 @@ test(
           const { questions } = await chain.promote({ from, env, dryRun: true });
           const choices = { take: [] as string[], keep: [] as string[] };
           for (const { kind, subject } of questions)
-            choices[kind === 'absent' ? 'keep' : step.choice].push(subject);
+            choices[kind === 'conflict' ? step.choice : 'keep'].push(subject);
           await chain.force<PromoteAnswer>('cluster/promote', { from, env, ...choices });
           const lost = had.filter(
             (one) =>

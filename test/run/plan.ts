@@ -2,7 +2,7 @@
 import { levelOf } from './levels.ts';
 import type { Mode, Options } from './options.ts';
 
-/** What a job runs besides Vitest: nothing that has deadlines, a cluster, engine or browser, or emulated machines. */
+/** What a job runs besides Vitest: at most an engine, a cluster or browser, or emulated machines. */
 export type Load = 'light' | 'heavy' | 'guests';
 
 export interface Job {
@@ -21,8 +21,15 @@ const standalone = [`${quickDir}/readme-tour.test.ts`];
 /** Files of the `unit` project share a process, up to this number. Results are stored after each batch. */
 const batchFilesMax = 125;
 
-/** The assumed duration in seconds of a file that has never run in this clone, by the first of these folders that contains it. */
+/** Takes as long as all other simulations together, so it has its own job. */
+const explorer = 'test/sim/explorer.ci.test.ts';
+
+/** The assumed duration in seconds of a file that has never run in this clone, by the first of these prefixes that matches it. */
 const assumedSeconds = {
+  'conformance/docker/replacement': 180,
+  'sim/explorer': 300,
+  'e2e/adopt-safety': 330,
+  'e2e/project-limits': 330,
   'e2e/quick': 130,
   e2e: 300,
   model: 60,
@@ -40,7 +47,7 @@ function projectOf(file: string): string {
 
 function loadOf(file: string): Load {
   if (file.includes('.guest.')) return 'guests';
-  return /^test\/(e2e|page|conformance\/docker)\//.test(file) ? 'heavy' : 'light';
+  return /^test\/(e2e|page)\//.test(file) ? 'heavy' : 'light';
 }
 
 /**
@@ -61,14 +68,23 @@ export function selectTests(
     .filter((_, place) => shard === null || place % shard.count === shard.index - 1);
 }
 
-/** Groups the files into jobs. The longest comes first, because it would otherwise run alone at the end. */
+/**
+ * Groups the files into jobs. The longest comes first, because it would otherwise run alone at the end. Jobs that only
+ * compute come last, because they slow clusters down much more than the conformance tests do, which mostly wait.
+ */
 export function jobsOf(files: readonly string[], storedMs: ReadonlyMap<string, number>): Job[] {
   const durationOf = ({ args }: Job): number =>
     args.reduce((sum, file) => sum + (storedMs.get(file) ?? assumedMs(file)), 0);
   return [...Map.groupBy(files, groupOf).values()]
     .flatMap(batchesOf)
     .map(jobOf)
-    .toSorted((a, b) => durationOf(b) - durationOf(a));
+    .toSorted(
+      (a, b) => Number(onlyComputes(a)) - Number(onlyComputes(b)) || durationOf(b) - durationOf(a),
+    );
+}
+
+function onlyComputes({ projects }: Job): boolean {
+  return projects.every((project) => ['unit', 'model'].includes(project));
 }
 
 /** Returns the job for files that can share a process. */
@@ -83,7 +99,7 @@ export function jobOf(files: readonly string[]): Job {
 }
 
 function groupOf(file: string): string {
-  if (projectOf(file) === 'unit') return file.split('/', 2).join('/');
+  if (projectOf(file) === 'unit' && file !== explorer) return file.split('/', 2).join('/');
   return projectOf(file) === 'e2e-quick' && !standalone.includes(file) ? quickDir : file;
 }
 
@@ -93,7 +109,7 @@ function batchesOf(files: readonly string[]): string[][] {
 
 function assumedMs(file: string): number {
   const [, seconds = 1] =
-    Object.entries(assumedSeconds).find(([dir]) => file.startsWith(`test/${dir}/`)) ?? [];
+    Object.entries(assumedSeconds).find(([prefix]) => file.startsWith(`test/${prefix}`)) ?? [];
   return seconds * 1_000;
 }
 

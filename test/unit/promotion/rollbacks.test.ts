@@ -110,3 +110,15 @@ test('`promote` names the reverted changes that it skips, and its advice deploys
   await chain.promote({ what: ['staging-1'] });
   expect(chain.view().services.get('shop')).toMatchObject(second);
 });
+
+test('a service that was removed by hand returns only if the change that created it is named', async () => {
+  const chain = await deployed();
+  await chain.apply('staging', withShop({}, { mailer: shop }));
+  await chain.promote();
+  await chain.apply('prod', withShop({}), { prune: true });
+  await chain.apply('staging', withShop({}, { mailer: { ...shop, ...second } }));
+  await expect(chain.promote({ take: ['services/mailer'] })).rejects.toThrow('builds on staging-1');
+  await chain.promote({ what: ['staging-1'] });
+  await chain.promote();
+  expect(chain.view().services.get('mailer')).toMatchObject(second);
+});

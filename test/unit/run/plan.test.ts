@@ -97,11 +97,15 @@ describe('jobs', () => {
   });
 
   test('follow the stored durations', () => {
-    const names = order({ 'test/e2e/a.test.ts': 100, 'test/unit/b.test.ts': 900_000 });
-    expect([names.at(0), names.at(-1)]).toEqual([
-      'test/unit/a.test.ts and 1 more',
+    const names = order({ 'test/e2e/a.test.ts': 100, 'test/conformance/a.test.ts': 900_000 });
+    expect([names.at(0), names.at(-2)]).toEqual([
+      'test/conformance/a.test.ts',
       'test/e2e/a.test.ts',
     ]);
+  });
+
+  test('that only compute come last, however long they take', () => {
+    expect(order({ 'test/unit/b.test.ts': 900_000 }).at(-1)).toBe('test/unit/a.test.ts and 1 more');
   });
 });
 
