@@ -318,7 +318,8 @@ function byName<T extends ConfigObject>(
     for (const loser of claimants) {
       if (loser === winner) continue;
       const detail = `${kind} ${name} exists twice: ${winner.id} is active and ${loser.id} is ignored`;
-      problems.push({ kind: 'duplicate-name', object: loser.id, detail });
+      const duplicate = loser.source === winner.source && { duplicateOf: winner.id };
+      problems.push({ kind: 'duplicate-name', object: loser.id, detail, ...duplicate });
     }
   }
   return out;

@@ -5,6 +5,8 @@ export interface Problem {
   readonly kind: 'poison' | 'combined' | 'duplicate-name';
   readonly object: ObjectId | null;
   readonly detail: string;
+  /** For a `duplicate-name`, the active object, if both come from the same file or both from commands. */
+  readonly duplicateOf?: ObjectId;
 }
 
 /** Describes objects that are valid by themselves but conflict with each other. `object` is the one to correct. */

@@ -17,6 +17,7 @@
  */
 import type { DesiredFile } from './desired-file.ts';
 import type { ObjectId } from '../ids.ts';
+import { deletionPuts } from '../document/deletion.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
 import type { LeafPut, LeafReader, LeafValue, LeafMap } from '../document/leaves.ts';
 import { objectKinds, objectsOf, specsIn } from '../kinds/kinds.ts';
@@ -355,7 +356,7 @@ class EditBuilder {
     const pointer = '/deleted';
     if (isStale && !options.overwrite)
       this.stale.push({ object: kind, name, pointer, applied: null, current: null, wanted: true });
-    this.puts.push({ object: id, pointer, value: true });
+    this.puts.push(...deletionPuts(id, current.view.problems));
     this.puts.push({ object: 'names', pointer: pointerOf(kind, name), value: null });
     const fields = [{ pointer, from: null, to: true }];
     this.summary.push({ kind: 'delete', object: kind, name, fields });

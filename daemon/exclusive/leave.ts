@@ -122,11 +122,14 @@ async function giveAway(name: LeaseName, options: YieldOptions): Promise<string 
     // A lease that is held for a daemon task has no other candidates.
     const reply = await (isServiceOrStorageLease(name) ? handOverOrRelease(steps) : release(steps));
     if (reply.isOk || reply.code === 'LEASE_NOT_HELD') return null;
-    const { reason: why } = reply.details;
-    return `cannot release ${title}: ${typeof why === 'string' ? why : reply.code}`;
+    return `cannot release ${title}: ${whyOf(reply)}`;
   } catch (error) {
     return isShutdown ? null : `cannot release ${title}: ${reasonOf(error)}`;
   }
+}
+
+function whyOf({ code, details }: Extract<GuardReply, { isOk: false }>): string {
+  return typeof details['reason'] === 'string' ? details['reason'] : code;
 }
 
 export interface GiveUpSteps extends Pick<
@@ -142,7 +145,7 @@ export interface GiveUpSteps extends Pick<
 export async function handOverOrRelease(steps: GiveUpSteps): Promise<GuardReply> {
   const reply = await handOver(steps);
   if (reply.isOk || !notHandedOver.has(reply.code)) return reply;
-  steps.progress(`no host could take over ${steps.title}; releasing its lease`);
+  steps.progress(`no host could take over ${steps.title} (${whyOf(reply)}); releasing its lease`);
   return await release(steps);
 }
 

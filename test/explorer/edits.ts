@@ -36,6 +36,11 @@ export interface Data {
   readonly name: string;
 }
 
+/** The variable that marks a version with an edit. Each has its own, so that concurrent versions merge as their other fields do. */
+export function markerOf(edit: Edit): string {
+  return `EDIT_${edit.toUpperCase().replaceAll('-', '_')}`;
+}
+
 export function isEdit(word: string): word is Edit {
   return edits.some((one) => one === word);
 }

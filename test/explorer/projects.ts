@@ -1,6 +1,6 @@
 /** The Compose projects that the explorer deploys. Each has a database that appends every write to one file. */
 import { stringify } from 'yaml';
-import { databaseOf, isSpread, volumeOf, type Edit } from './edits.ts';
+import { databaseOf, isSpread, markerOf, volumeOf, type Edit } from './edits.ts';
 
 export const features = [
   'replicas',
@@ -59,7 +59,7 @@ export function filesOf(
   const has = (feature: Feature): boolean => project.features.includes(feature);
   const common = { image, restart: 'unless-stopped', stop_grace_period: '3s' };
   const [database, volume] = [databaseOf(edits), volumeOf(project, edits)];
-  const version = edits.length > 0 && { EDITS: edits.join() };
+  const version = Object.fromEntries(edits.map((edit) => [markerOf(edit), 'yes']));
   const db = {
     ...common,
     ...(has('image-volume') && { image: volumeImage }),

@@ -1,4 +1,5 @@
 /** Removes services, files and storage that were created by a command and therefore cannot be removed by editing a file. */
+import { deletionPuts } from '../../../crdt/document/deletion.ts';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectsOf, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
@@ -53,7 +54,7 @@ export function removalPuts(view: EnvView, kind: ObjectKind, name: string): read
       'delete it from the file and run `trellis apply --prune`, or run `trellis down` to remove the whole project',
     );
   return [
-    { object: object.id, pointer: '/deleted', value: true },
+    ...deletionPuts(object.id, view.problems),
     { object: 'names', pointer: pointerOf(kind, name), value: null },
   ];
 }

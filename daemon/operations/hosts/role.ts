@@ -1,4 +1,5 @@
 /** The operations behind the `trellis role` commands. */
+import { deletionPuts } from '../../../crdt/document/deletion.ts';
 import { isHeld } from '../../../crdt/held-hosts.ts';
 import { z } from 'zod';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
@@ -212,7 +213,7 @@ async function remove(
   puts.push(...node.hosts().flatMap((host) => stoppedPuts(host, [row.name], false)));
   const role = node.envView().roles.get(row.name);
   if (role !== undefined) {
-    puts.push({ object: role.id, pointer: '/deleted', value: true });
+    puts.push(...deletionPuts(role.id, node.envView().problems));
     const pointer = pointerOf('role', row.name);
     const isIndexed = node.reader(envDoc(node)).leaf('names', pointer) === role.id;
     if (isIndexed) puts.push({ object: 'names', pointer, value: null });

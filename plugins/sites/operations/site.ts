@@ -1,4 +1,5 @@
 /** `trellis site ls | show | rm`: lists, inspects and removes sites. */
+import { deletionPuts } from '../../../crdt/document/deletion.ts';
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { userOf } from '../schema/basic-auth.ts';
@@ -136,7 +137,7 @@ async function remove(
   if (node.envView().gitProjects?.has(source) === true && wasApplied(node, { id, source }, '/name'))
     refuse(`the Git repository of ${source} defines site ${name}`, 'remove the site there');
   const puts: LeafPut[] = [
-    { object: id, pointer: '/deleted', value: true },
+    ...deletionPuts(id, node.envView().problems),
     { object: 'names', pointer: pointerOf('site', name), value: null },
   ];
   const actions = [`remove site ${name}; service ${service} keeps running`];

@@ -12,7 +12,7 @@ import {
   type Disk,
   type Reply,
 } from '../../explorer/cluster.ts';
-import { isEdit, type Edit } from '../../explorer/edits.ts';
+import { edits as allEdits, isEdit, markerOf, type Edit } from '../../explorer/edits.ts';
 import { image, logName, volumeImage, type Project } from '../../explorer/projects.ts';
 import { rentedHost, type Extra } from '../../explorer/setup.ts';
 import type { HostAction } from '../../explorer/steps.ts';
@@ -188,7 +188,7 @@ export class SimulatedCluster implements Cluster {
     const log = appendWrite(machine, container.mounted, write);
     if (log === null) return null;
     const secret = container.mounted.get('/run/secrets/password')?.data.toString() ?? '';
-    const edits = variableOf(container.options, 'EDITS')?.split(',') ?? [];
+    const edits = allEdits.filter((one) => variableOf(container.options, markerOf(one)) === 'yes');
     return {
       host,
       writes: log.split('\n'),

@@ -33,6 +33,7 @@ describe('environment view', () => {
         kind: 'duplicate-name',
         object: idOf(1),
         detail: `service site exists twice: ${idOf(2)} is active and ${idOf(1)} is ignored`,
+        duplicateOf: idOf(2),
       },
     ]);
     doc.put([{ object: idOf(1), pointer: '/deleted', value: true }]);
