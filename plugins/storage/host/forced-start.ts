@@ -31,7 +31,8 @@ function versionByName(name: string): StorageVersion | null {
     return { epoch: Number(replica['epoch']), version: Number(replica['version']) };
 
   const isUnversionedCopy = /^aside-(replaced|snapshot-|before-(convert|move|rollback))/.test(name);
-  return isUnversionedCopy ? unknownVersion : null;
+  const isReplicaOfRemoved = /^aside-copy-[\da-f]{8}-\d+-\d+(\.\d+)?$/.test(name);
+  return isUnversionedCopy || isReplicaOfRemoved ? unknownVersion : null;
 }
 
 /** Returns the quarantined data that is this host's newest copy, or null if it has none or its replica is newer. */
