@@ -85,6 +85,8 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
     storage: storage.name,
     path: storage.path,
     next: next === undefined ? null : describeCopy(next),
+    mustUndrain:
+      members.some(({ id, isDrained }) => id === next?.host && isDrained) && !able.some(isOnline),
     spareHost: all.find(({ host, isAlive }) => isAlive && able.some(({ id }) => id === host))?.name,
     formerStandby: next === undefined ? formerStandbyOf(node, storage) : undefined,
     hasBackups: storage.backup !== undefined,

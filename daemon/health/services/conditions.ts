@@ -302,6 +302,8 @@ export interface AwaitedFiles {
     readonly words: string;
     readonly isQuarantined: boolean;
   } | null;
+  /** Whether that host is drained, while no other online host may run the service. */
+  readonly mustUndrain?: boolean;
   /** An online host that has kept an older replica since it lost the role, if no other online host has a copy. */
   readonly formerStandby?: { readonly host: string; readonly role: string } | undefined;
   /** An online host that may run the service, if one is known to have no copy. */
@@ -401,6 +403,8 @@ function takeoverAdvice(files: AwaitedFiles): string {
   const restore = `\`trellis backup restore ${storage}\``;
   if (next !== null) {
     const copy = next.isQuarantined ? 'quarantined data' : 'replica';
+    if (files.mustUndrain === true)
+      return `prepare a takeover with the ${copy} on ${next.host}: \`trellis host undrain ${next.host}\``;
     const backup = hasBackups ? `; to use a backup instead, run ${restore} afterward` : '';
     return `give up later writes, and continue from the ${copy} on ${next.host}: \`${force} ${next.host}\`${backup}`;
   }
