@@ -1,5 +1,7 @@
 /** Finds the commands that findings and errors suggest, and holds the Advice check. */
 import type { Finding } from '../../daemon/answers/finding.ts';
+import type { StatusAnswer } from '../../daemon/answers/overview.ts';
+import type { ProjectRow } from '../../daemon/answers/project.ts';
 import type { Client } from './client.ts';
 import type { CommandResult } from './cluster.ts';
 import { act, isolate } from './faults.ts';
@@ -139,11 +141,7 @@ async function follow(run: Run, host: HostState, finding: Finding): Promise<bool
         `\`${first}\` started ${name} without ${missing.join()}, which a running host has`,
       );
     }
-    // A `down` from the other side of a partition may have arrived since the advice was given.
-    if (run.state.takenDown.has(name)) {
-      const projects = await run.operator.query<{ name: string }[]>(host.name, 'project ls');
-      if (projects?.every((one) => one.name !== name) === true) continue;
-    }
+    if (await isTakenDown(run, host, name)) continue;
     const next = (await outagesOn(run, host)).find((one) =>
       clientsDownIn(run, one).includes(client),
     );
@@ -152,6 +150,19 @@ async function follow(run: Run, host: HostState, finding: Finding): Promise<bool
       throw fail(`\`${first}\` did not start ${name}: ${next?.text ?? 'no finding says why'}`);
   }
   return true;
+}
+
+/** A `down` or `stop` from the other side of a partition may have arrived since the advice was given. */
+async function isTakenDown(
+  { state, operator }: Run,
+  host: HostState,
+  name: string,
+): Promise<boolean> {
+  if (!state.takenDown.has(name)) return false;
+  const projects = await operator.query<ProjectRow[]>(host.name, 'project ls');
+  if (projects?.every((one) => one.name !== name) === true) return true;
+  const status = await operator.query<StatusAnswer>(host.name, 'status');
+  return status?.services.some((one) => one.name === `${name}-db` && !one.enabled) === true;
 }
 
 async function runSuggested(run: Run, host: HostState, line: string): Promise<CommandResult> {

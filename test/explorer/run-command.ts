@@ -101,7 +101,8 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
 
   const isForcedOut = deletesData.test(line) && (removedBy(line) || host.name) === rentedHost;
   if (isForcedOut || line.startsWith('volume rm ')) state.mustKeepNotes = false;
-  if (line.startsWith('down ')) state.takenDown.add(line.split(' ')[1]!);
+  const takenDown = /^(?:down|project stop|service stop) ([a-z]+)/.exec(line)?.[1];
+  if (takenDown !== undefined) state.takenDown.add(takenDown);
   if (line.startsWith('image auto-update ')) state.autoUpdated.add(line.split(' ')[2]!);
   const [, copied, target = ''] = /^storage copy (\S+) \S+ (\S+)/.exec(line) ?? [];
   for (const { project, writes } of named) if (project.name === copied) writes.giveUp(target);

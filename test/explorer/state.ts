@@ -39,7 +39,7 @@ export class State {
   readonly settings = new Map<string, string | null>();
   /** The projects that an automatic deployment or rollback may restart at any time. */
   readonly autoUpdated = new Set<string>();
-  /** Projects that a `down` has named, whether or not it has reached every host. */
+  /** Projects that a `down` or `stop` has named, whether or not it has reached every host. */
   readonly takenDown = new Set<string>();
   isWriting = true;
   writeEveryMs = 2_000;
