@@ -134,11 +134,11 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
 
 /**
  * Finds the hosts with a storage's role that a pin or a constraint rules out. They never get a replica. `confinement`
- * gives the reason if that leaves no online host.
+ * gives the reason if that leaves no online host, or rules out one that has kept a replica from earlier.
  */
 function barredHosts(
   node: NodeApi,
-  { id, name, role }: Storage,
+  { id, name, role, path }: Storage,
 ): { readonly barred: ReadonlySet<HostId>; readonly confinement: string | null } {
   const inputs = node.committedPlan()?.inputs;
   const subject = inputs && leaseSubjects(inputs).get(storageLease(node.env, id));
@@ -156,14 +156,22 @@ function barredHosts(
     (host) => host.roles.includes(role) && !barred.has(host.id),
   );
   const pin = pinOf(subject);
-  if (allowed.some(isOnline) || (pin === null && barred.size === 0))
-    return { barred, confinement: null };
+  const withReplica = envMembers(node).find(
+    (host) =>
+      barred.has(host.id) &&
+      isOnline(host) &&
+      storageFactOf(node, host)?.replicas?.some((one) => one.path === path && one.isEmpty !== true),
+  );
+  const isConfined = !allowed.some(isOnline) && (pin !== null || barred.size > 0);
+  if (!isConfined && withReplica === undefined) return { barred, confinement: null };
   const hosts = pin ?? (listOf(allowed.map((host) => host.name)) || 'its host');
   const reason =
     pin === null
       ? `stays on ${hosts} because ${firstOf(refusals.map(({ text }) => text))}`
       : pinned(subject, pin).text;
-  return { barred, confinement: `${name} ${reason}` };
+  const unused =
+    withReplica === undefined ? '' : `, although ${withReplica.name} has an older replica`;
+  return { barred, confinement: `${name} ${reason}${unused}` };
 }
 
 function describeCopy(copy: HostReplica): AwaitedFiles['next'] {
