@@ -78,7 +78,8 @@ beforeAll(async () => {
     changes: ['EXPOSE 80'],
   });
   await cluster.waitVoters(3);
-  browser = await browserOn(cluster.bed, h1, [h1]);
+  const laptop = await cluster.bed.grow({ engine: false, hasTrellis: false });
+  browser = await browserOn(cluster.bed, laptop, [h1]);
   ({ page } = await openPage(browser));
   await page.goto(urlOf(''));
   await page.getByLabel('Passphrase').fill(cluster.passphrase);

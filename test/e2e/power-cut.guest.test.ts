@@ -36,6 +36,10 @@ async function createGuest(): Promise<DiskGuest> {
       bundle: true,
       platform: 'node',
       format: 'esm',
+      // Bundled CommonJS packages call `require`.
+      banner: {
+        js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url);",
+      },
     });
     return await DiskGuest.create(dir, ['storage.mjs']);
   } finally {

@@ -93,7 +93,8 @@ beforeAll(async () => {
   const host = cluster.bed.host(0);
   await makeImage(host, `${forge.registry}/base:1`);
   await on(`docker push ${forge.registry}/base:1`);
-  browser = await browserOn(cluster.bed, host, [host]);
+  const laptop = await cluster.bed.grow({ engine: false, hasTrellis: false });
+  browser = await browserOn(cluster.bed, laptop, [host]);
   ({ page, errors } = await openPage(browser));
   page.setDefaultTimeout(120_000);
   await page.goto((await cluster.json<{ url: string }>(0, ['ui'])).url);

@@ -22,6 +22,7 @@ export const chromiumFlags = [
   '--no-first-run',
 ];
 
+/** Prefer a `host` without containers, because Chromium aborts its requests whenever a network interface appears. */
 export async function browserOn(
   bed: Testbed,
   host: LocalHost,
