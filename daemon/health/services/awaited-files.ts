@@ -81,18 +81,7 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   // The service starts on such a host as soon as the lease is granted.
   if (usable.some(({ host }) => eligible.includes(host))) return null;
   const next = usable[0] ?? copies.find(({ isAlive }) => isAlive);
-  const found = {
-    storage: storage.name,
-    path: storage.path,
-    next: next === undefined ? null : describeCopy(next),
-    mustUndrain:
-      members.some(({ id, isDrained }) => id === next?.host && isDrained) && !able.some(isOnline),
-    spareHost: all.find(({ host, isAlive }) => isAlive && able.some(({ id }) => id === host))?.name,
-    formerStandby: next === undefined ? formerStandbyOf(node, storage) : undefined,
-    hasBackups: storage.backup !== undefined,
-    isCopied: true,
-    ...(next === undefined && confinement !== null && { confinement }),
-  };
+  const found = takeoverOptions(node, storage, { next, all, able, confinement });
   const drained = members.find(
     (host) =>
       host.isDrained &&
@@ -130,6 +119,37 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   if (withFiles !== undefined) return { ...found, host: withFiles.name, missingRole: storage.role };
   const former = node.formerHosts().find(({ id }) => listed.includes(id));
   return { ...found, host: former?.name ?? 'its last primary', absence: 'removed', unreported };
+}
+
+interface Candidates {
+  /** The newest copy on an online host. */
+  readonly next: HostReplica | undefined;
+  readonly all: readonly HostReplica[];
+  /** The hosts that may run the storage. */
+  readonly able: readonly HostView[];
+  readonly confinement: string | null;
+}
+
+/** Describes what the storage could start from without its latest writes. */
+function takeoverOptions(
+  node: NodeApi,
+  storage: Storage,
+  { next, all, able, confinement }: Candidates,
+): Omit<AwaitedFiles, 'host'> {
+  const isNextDrained = envMembers(node).some(
+    ({ id, isDrained }) => id === next?.host && isDrained,
+  );
+  return {
+    storage: storage.name,
+    path: storage.path,
+    next: next === undefined ? null : describeCopy(next),
+    mustUndrain: isNextDrained && !able.some(isOnline),
+    spareHost: all.find(({ host, isAlive }) => isAlive && able.some(({ id }) => id === host))?.name,
+    formerStandby: next === undefined ? formerStandbyOf(node, storage) : undefined,
+    hasBackups: storage.backup !== undefined,
+    isCopied: true,
+    ...(next === undefined && confinement !== null && { confinement }),
+  };
 }
 
 /**
