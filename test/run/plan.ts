@@ -21,13 +21,13 @@ const standalone = [`${quickDir}/readme-tour.test.ts`];
 /** Files of the `unit` project share a process, up to this number. Results are stored after each batch. */
 const batchFilesMax = 125;
 
-/** Takes as long as all other simulations together, so it has its own job. */
+/** Takes as long as all other simulations together, so it has its own job, which must start early. */
 const explorer = 'test/sim/explorer.ci.test.ts';
 
 /** The assumed duration in seconds of a file that has never run in this clone, by the first of these prefixes that matches it. */
 const assumedSeconds = {
   'conformance/docker/replacement': 180,
-  'sim/explorer': 300,
+  'sim/explorer': 450,
   'e2e/adopt-safety': 330,
   'e2e/project-limits': 330,
   'e2e/quick': 130,
@@ -79,12 +79,12 @@ export function jobsOf(files: readonly string[], storedMs: ReadonlyMap<string, n
     .flatMap(batchesOf)
     .map(jobOf)
     .toSorted(
-      (a, b) => Number(onlyComputes(a)) - Number(onlyComputes(b)) || durationOf(b) - durationOf(a),
+      (a, b) => Number(comesLast(a)) - Number(comesLast(b)) || durationOf(b) - durationOf(a),
     );
 }
 
-function onlyComputes({ projects }: Job): boolean {
-  return projects.every((project) => ['unit', 'model'].includes(project));
+function comesLast({ name, projects }: Job): boolean {
+  return name !== explorer && projects.every((project) => ['unit', 'model'].includes(project));
 }
 
 /** Returns the job for files that can share a process. */
