@@ -154,7 +154,7 @@ function takeoverOptions(
 
 /**
  * Finds the hosts with a storage's role that a pin or a constraint rules out. They never get a replica. `confinement`
- * gives the reason if that leaves no online host, or rules out one that has kept a replica from earlier.
+ * gives the reason if no online host is left, or if an excluded host still has an older replica.
  */
 function barredHosts(
   node: NodeApi,

@@ -302,7 +302,7 @@ export interface AwaitedFiles {
     readonly words: string;
     readonly isQuarantined: boolean;
   } | null;
-  /** Whether that host is drained, while no other online host may run the service. */
+  /** Whether the host in `next` is drained, and no other online host may run the service. */
   readonly mustUndrain?: boolean;
   /** An online host that has kept an older replica since it lost the role, if no other online host has a copy. */
   readonly formerStandby?: { readonly host: string; readonly role: string } | undefined;
