@@ -5,12 +5,14 @@ import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import { seal } from '../../../crdt/records.ts';
+import { objectKinds, objectsOf } from '../../../crdt/kinds/kinds.ts';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import type { ConflictRow, HistoryRow, UndoAnswer } from '../../../daemon/answers/history.ts';
 import type { EditAnswer } from '../../../daemon/answers/edit.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
+import { removeOperations } from '../../../daemon/operations/desired/remove-objects.ts';
 import { yieldToEventLoop } from '../../../daemon/operations/yielding.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
@@ -19,6 +21,7 @@ import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { siteOperations } from '../../../plugins/sites/operations/site.ts';
 import { TrellisWorld } from '../../sim/trellis-world.ts';
 import { runOperation } from './fake-node.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
@@ -29,8 +32,10 @@ const operations = [
   ...envOperations,
   ...historyOperations,
   ...hostOperations({} as HostTools),
+  ...removeOperations,
   ...roleOperations,
   ...serviceOperations,
+  ...siteOperations({} as HostTools),
 ];
 
 let world: TrellisWorld;
@@ -461,6 +466,27 @@ test('scaling a service on both sides of a partition causes a single conflict', 
   world.converge({ withinMs: 60_000 });
   for (const on of [0, 1]) expect(count(on)).toEqual({ min: other?.value, max: other?.value });
   expect(await conflicts()).toEqual([]);
+});
+
+test.each([
+  ['role/delete', { role: 'db' }, 'roles: { db: {} }'],
+  ['service/rm', { service: 'ws' }, 'services: { ws: { role: web, image: "ws:1" } }'],
+  ['site/rm', { site: 'a.test' }, 'sites: { a.test: { service: mail, tls: off } }'],
+])('%s removes what both sides of a partition have created', async (removal, params, section) => {
+  const objects = () => objectKinds.flatMap((kind) => [...objectsOf(view(), kind).keys()]);
+  const was = 'apiVersion: trellis/v1\nsites: {}';
+  await run('env/set', { key: 'level', value: [String(knownLevel)] });
+  await run('desired/apply', mail('mail:3.1', ', ports: [80]'));
+  world.converge({ withinMs: 10_000 });
+  const before = objects();
+  world.isolate(1);
+  for (const on of [0, 1])
+    await run('desired/apply', { text: `apiVersion: trellis/v1\n${section}`, was }, on);
+  world.heal();
+  world.converge({ withinMs: 60_000 });
+  expect(view().problems).toMatchObject([{ kind: 'duplicate-name' }]);
+  await run(removal, params);
+  expect([objects(), view().problems]).toEqual([before, []]);
 });
 
 describe('undoing the removal of a storage', () => {
