@@ -49,6 +49,8 @@ const tried = testSize({ quick: differing, full: differing, soak: machines });
 describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
   let cluster: BareCluster;
   let tenures: Tenures;
+  /** The host that lost power. It cannot simply leave, because it may have quarantined its last writes. */
+  let victim: number;
 
   beforeAll(async () => {
     cluster = await BareCluster.first({ hosts: 3, machine });
@@ -158,8 +160,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
   it('an exclusive service fails over with its files after a power cut, and never runs twice', async () => {
     tenures = new Tenures(cluster.bed.hosts);
     const held = async () => (await cluster.holders('storage numbers'))[0];
-    const victim = (await eventually(held, { withinMs: 60_000, what: 'a host holds the lease' }))
-      .index;
+    victim = (await eventually(held, { withinMs: 60_000, what: 'a host holds the lease' })).index;
     const observer = (victim + 1) % 3;
     const isCopied = async (): Promise<boolean> => {
       const [row] = await cluster.ask<StorageRow[]>(observer, 'storage/ls');
@@ -188,7 +189,7 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
 
   it('a host that leaves keeps nothing from the cluster except its data files', async () => {
     const [holder] = await cluster.holders('storage numbers');
-    const index = holder?.index === 1 ? 2 : 1;
+    const index = [0, 1, 2].find((one) => one !== holder?.index && one !== victim)!;
     const host = cluster.bed.host(index);
     await cluster.json(index, ['leave', '--yes']);
     const isClean = async (): Promise<boolean> => {
@@ -203,11 +204,11 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
   });
 
   it('uninstalling stops the load balancer even if the daemon is dead', async () => {
-    const host = cluster.bed.host(0);
+    const host = cluster.bed.host(victim);
     const hasExited = async (pattern: string) => (await host.exec(`pgrep ${pattern}`)).code === 1;
     await eventually(async () => !(await hasExited('-x haproxy')), { withinMs: 60_000 });
     await host.mustExec("pkill -KILL -f '[d]aemon.mjs'");
-    await host.mustExec('sh /usr/local/lib/trellis/*/share/install.sh uninstall --force', {
+    await host.mustExec('sh /usr/local/lib/trellis/install.sh uninstall --force', {
       timeoutMs: 120_000,
     });
     await eventually(() => hasExited('-x haproxy'), {

@@ -95,14 +95,15 @@ x-trellis:
     const commit = await forge.push('blog', {
       'compose.yaml': `services: { web: { image: '${forge.registry}/base:1' } }`,
     });
-    await open('Git');
-    await press('Add repository');
-    await page.getByLabel('Project').fill('blog');
+    await navigate(page, 'Settings', 'Git', 'New project from Git');
     await page.getByLabel('Clone URL').fill(forge.httpUrl('blog'));
-    await press('Add and deploy');
-    await page.getByRole('dialog').getByRole('alert').filter({ hasText: 'credentials' }).waitFor();
+    await press('Continue');
+    await page.getByRole('alert').filter({ hasText: 'credentials' }).waitFor();
     await page.getByLabel('Credentials').fill(forgeLogin);
-    await press('Add and deploy');
+    await press('Continue');
+    await press(/^Deploy$/);
+    await page.getByRole('heading', { name: 'blog' }).waitFor();
+    await open('Git');
     await page
       .getByRole('row', { name: new RegExp(`Deployed.*${commit.slice(0, 8)}`) })
       .waitFor({ timeout: 90_000 });
