@@ -185,11 +185,12 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
     tenures.expectNoOverlap();
     await cluster.powerOn(victim);
     await cluster.waitReady(3);
+    await eventually(isCopied, { withinMs: 90_000, what: 'two replicas are in sync again' });
   });
 
   it('a host that leaves keeps nothing from the cluster except its data files', async () => {
-    const [holder] = await cluster.holders('storage numbers');
-    const index = [0, 1, 2].find((one) => one !== holder?.index && one !== victim)!;
+    // The first host has the only copy of the tour's data.
+    const index = victim === 1 ? 2 : 1;
     const host = cluster.bed.host(index);
     await cluster.json(index, ['leave', '--yes']);
     const isClean = async (): Promise<boolean> => {
@@ -204,11 +205,11 @@ describe.each(tried)('on $name', { timeout: 600_000 }, (machine) => {
   });
 
   it('uninstalling stops the load balancer even if the daemon is dead', async () => {
-    const host = cluster.bed.host(victim);
+    const host = cluster.bed.host(0);
     const hasExited = async (pattern: string) => (await host.exec(`pgrep ${pattern}`)).code === 1;
     await eventually(async () => !(await hasExited('-x haproxy')), { withinMs: 60_000 });
     await host.mustExec("pkill -KILL -f '[d]aemon.mjs'");
-    await host.mustExec('sh /usr/local/lib/trellis/install.sh uninstall --force', {
+    await host.mustExec('sh /usr/local/lib/trellis/*/share/install.sh uninstall --force', {
       timeoutMs: 120_000,
     });
     await eventually(() => hasExited('-x haproxy'), {
