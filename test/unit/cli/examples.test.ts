@@ -45,7 +45,7 @@ volumes: { data: {} }
 
 /** These need a part that the simulated hosts lack: processes, the lease guard, or a plugin. Only end-to-end tests can run them. */
 const needRealHost =
-  /^(adopt|eject|project import-dir|host accept-paths|cp|forward|daemon|dev|context|lock|link add|git add|oidc set|image auto-update shop --window|channel (add|test|rm)|ssh|prepare-image|host (reid|static-ip)|storage verify|hw (open|install|clone|rescue)|system build|mirror|pool add|backup|repository (add|init|rm)|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert|move|copy) shop)\b/;
+  /^(adopt|eject|project (import-dir|catalog coolify https|fork shop(?! --(backup|rm)))|host accept-paths|cp|forward|daemon|dev|context|lock|link add|git (add|inspect)|oidc set|image auto-update shop --window|channel (add|test|rm)|ssh|prepare-image|host (reid|static-ip)|storage verify|hw (open|install|clone|rescue)|system build|mirror|pool add|backup|repository (add|init|rm)|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert|move|copy) shop)\b/;
 
 /** Examples that do not exit with 0 here, with their expected exit code or error code. The first match applies. */
 const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
@@ -60,6 +60,9 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   // The project has one deployment, which is not held.
   [/^project deployments shop 7/, 'NOT_FOUND'],
   [/^project (rollback shop --before|deployments shop --confirm)/, 'CONFLICT'],
+  // The project has no backups and no forks, and no catalog has been added.
+  [/^project fork shop --backup/, 'CONFLICT'],
+  [/^(project fork shop --rm|(import|project templates) coolify)/, 'NOT_FOUND'],
   // No issuer is set. page/single-sign-on runs these commands with one.
   [/^oidc map/, 'CONFLICT'],
   [/^oidc unmap/, 'NOT_FOUND'],
