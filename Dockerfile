@@ -1,12 +1,12 @@
 # The daemon in a container, working on the engine and the network of its host. See README.md for how to run it.
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 RUN node bootstrap/release/build.ts --bundle-only && mkdir /out && tar -xzf dist/trellis-*.tar.gz -C /out
 
-FROM node:24-slim
+FROM node:26-slim
 # Service addresses are packet filter rules of the host; haproxy carries the sites.
 RUN apt-get update \
   && apt-get install -y --no-install-recommends iptables iproute2 nftables conntrack rsync haproxy curl ca-certificates \

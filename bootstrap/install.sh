@@ -77,7 +77,7 @@ unpack_bundle() {
     return 0
   fi
   if [ -z "$bundle" ]; then
-    have node || fail 1 'building from source requires node (18 or newer) and npm; install them, or specify a bundle with --bundle'
+    have node || fail 1 'building from source requires Node.js 26 and npm; install them, or specify a bundle with --bundle'
     say 'building the bundle from this source checkout'
     node "$here/run.mjs" build --bundle-only >&2
     bundle=$(ls -t "$here/../dist"/trellis-*-linux-"$arch".tar.gz | head -n 1)

@@ -1,5 +1,5 @@
 // Entry point of `npm start`, `npm test` and the other npm scripts. It installs what is missing and then runs the
-// target with Node 24. Written in plain JavaScript without dependencies so that it runs on Node 18 and later.
+// target with the locked version of Node. It runs before the installation, so it has no dependencies.
 import { spawn } from 'node:child_process';
 import os from 'node:os';
 import path from 'node:path';
@@ -39,7 +39,7 @@ const runtime = prepare();
 process.exitCode = await targets[name](rest);
 
 /**
- * Runs Node 24 with these arguments and additional environment variables, forwards signals to it, and resolves to its
+ * Runs Node with these arguments and additional environment variables, forwards signals to it, and resolves to its
  * exit status (128 plus the signal number if it was killed, as in a shell).
  */
 function node(args, env = {}) {

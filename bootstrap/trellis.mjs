@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// The `trellis` command for a source checkout or an npm installation. It finds Node 24 and runs the daemon, the guard
-// process (which manages leases) or the CLI with minimal startup overhead. Written in plain JavaScript without
-// dependencies so that it runs on Node 18 and later. The release bundle uses a shell wrapper instead.
+// The `trellis` command for a source checkout or an npm installation. It finds Node 26 and runs the daemon, the guard
+// process (which manages leases) or the CLI with minimal startup overhead. It is plain JavaScript, because sudo may
+// start it with the distribution's older Node. The release bundle uses a shell wrapper instead.
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import module from 'node:module';
@@ -26,11 +26,10 @@ const flagsOf = { daemon: small, guard: [...small, ...guardFlags.split(' ')], cl
 const name = ['daemon', 'guard'].includes(process.argv[2]) ? process.argv[2] : 'cli';
 const main = path.join(root, programs[name]);
 const cache = process.env['NODE_COMPILE_CACHE'] ?? path.join(cacheHome(), 'trellis', 'compile');
-const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-const isNewEnough = major > 24 || (major === 24 && minor >= 12);
+const isNewEnough = Number.parseInt(process.versions.node) >= 26;
 
 if (isNewEnough && name === 'cli') {
-  module.enableCompileCache?.(cache);
+  module.enableCompileCache(cache);
   process.argv[1] = main;
   await import(pathToFileURL(main).href);
 } else {
@@ -38,8 +37,8 @@ if (isNewEnough && name === 'cli') {
   if (runtime === null) {
     const todo = isClone
       ? 'run `npm start` once in the source checkout'
-      : 'reinstall Trellis without --omit=optional, or run it with Node 24.12 or newer';
-    process.stderr.write(`trellis: Node 24 was not found; ${todo}\n`);
+      : 'reinstall Trellis without --omit=optional, or run it with Node.js 26 or newer';
+    process.stderr.write(`trellis: Node.js 26 was not found; ${todo}\n`);
     process.exit(1);
   }
   const child = spawn(runtime, [...flagsOf[name], main, ...process.argv.slice(2)], {

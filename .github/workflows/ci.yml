@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       # The tests create network namespaces and container engines, and install the packages that they need.
       # .ci/run also compares this commit with the released versions, but that script is not in this repository.
       - name: Run .ci/run (skips released.sh, the comparison with released versions)

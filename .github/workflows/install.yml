@@ -22,7 +22,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - name: Build a release for a local web server
         run: |
           openssl ecparam -name prime256v1 -genkey -noout -out "$RUNNER_TEMP/key.pem"

@@ -1,19 +1,16 @@
-// Sets up a source checkout with its locked dependencies and a Node 24 runtime. It runs first, so it is plain
-// JavaScript without dependencies that works on Node 18 and later. If everything is up to date, it only reads two small
-// files.
+// Sets up a source checkout with its locked dependencies and Node runtime. It runs first, so it is plain JavaScript
+// without dependencies, in which an older Node gets as far as the error message. If everything is up to date, it only
+// reads two small files.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readFileSync,
   renameSync,
-  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -39,7 +36,10 @@ export function fail(text) {
   process.exit(1);
 }
 
-/** Brings node_modules in line with package-lock.json if necessary, and returns the path of the Node 24 runtime. */
+/**
+ * Brings node_modules in line with package-lock.json if necessary, and returns the path of the Node runtime. The one from
+ * the npm registry is preferred, so that everyone runs the same version.
+ */
 export function prepare() {
   const stamp = lockStamp();
   if (read(stampFile) !== stamp) {
@@ -47,37 +47,18 @@ export function prepare() {
       install('installing the dependencies from package-lock.json (first run only)');
     writeStamp(stamp);
   }
-  if (findRuntime() === null) {
-    install(
-      'the Node 24 runtime is missing from node_modules; reinstalling with optional packages',
-    );
-    writeStamp(stamp);
-  }
   linkCli();
-  const runtime = findRuntime();
-  if (runtime === null) {
-    fail(
-      `no Node 24 runtime: the package node-linux-${process.arch} could not be installed for ${process.platform}-${process.arch}; ` +
-        'install Node 24.12 or newer and use it to run this command',
-    );
-  }
-  return runtime;
-}
-
-/**
- * Returns the Node runtime to use. Prefers the one from the npm registry, so that everyone runs the same version, and
- * then the current one if it is new enough. Otherwise returns null.
- */
-function findRuntime() {
   const packaged = path.join(modules, runtimePackage, 'bin', 'node');
   if (existsSync(packaged)) return packaged;
-  return isNewEnough(process.versions.node) ? process.execPath : null;
+  requireNewNode();
+  return process.execPath;
 }
 
-/** Whether a version such as '24.21.0' is at least 24.12, the first with stable type stripping. */
-function isNewEnough(version) {
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  return major > 24 || (major === 24 && minor >= 12);
+function requireNewNode() {
+  if (Number.parseInt(process.versions.node) < 26)
+    fail(
+      `Node.js 26 or newer is required, but this is ${process.version}; install it and try again`,
+    );
 }
 
 /** Returns the environment for child processes, with our Node runtime and tools first in PATH. */
@@ -114,64 +95,26 @@ function isInstalled() {
 }
 
 function install(why) {
+  // Under an older Node, npm silently skips the tools' native binaries, whose `engines` require a newer one.
+  requireNewNode();
   say(why);
-  const dir = mkdtempSync(path.join(os.tmpdir(), 'trellis-setup-'));
-  try {
-    const node = isNewEnough(process.versions.node) ? process.execPath : fetchRuntime(dir);
-    // `--include` overrides an `omit` in the user's npmrc and NODE_ENV=production. Our dependencies need no install
-    // scripts.
-    const options = [
-      '--ignore-scripts',
-      '--include=dev',
-      '--include=optional',
-      '--engine-strict=false',
-    ];
-    npm(node, ['ci', ...options, '--no-audit', '--no-fund', '--loglevel=error'], root);
-  } finally {
-    rmSync(dir, { recursive: true, force: true });
-  }
-}
-
-/**
- * Downloads the Node runtime first and verifies it against the lock file. Under an older Node, npm silently skips
- * optional packages whose `engines` require a newer one, which includes the tools' native binaries.
- */
-function fetchRuntime(dir) {
-  const locked = packagesIn(lockFile)[`node_modules/${runtimePackage}`];
-  if (locked === undefined) {
-    fail(
-      `there is no Node package for ${process.platform}-${process.arch}; install Node 24.12 or newer and use it to run this command`,
-    );
-  }
-  const wanted = `${runtimePackage}@${locked.version}`;
-  npm(process.execPath, ['pack', wanted, '--silent', '--pack-destination', dir], dir);
-  const archive = path.join(dir, `${runtimePackage}-${locked.version}.tgz`);
-  const found = 'sha512-' + createHash('sha512').update(readFileSync(archive)).digest('base64');
-  if (found !== locked.integrity)
-    fail(`${wanted} does not match the checksum in package-lock.json; nothing was installed`);
-  const unpacked = spawnSync('tar', ['-xzf', archive, '-C', dir, 'package/bin/node'], {
+  // `--include` overrides an `omit` in the user's npmrc and NODE_ENV=production. Our dependencies need no install
+  // scripts.
+  const options = [
+    '--ignore-scripts',
+    '--include=dev',
+    '--include=optional',
+    '--engine-strict=false',
+  ];
+  const done = spawnSync('npm', ['ci', ...options, '--no-audit', '--no-fund', '--loglevel=error'], {
+    cwd: root,
     stdio: ['ignore', 2, 2],
-  });
-  if (unpacked.status !== 0)
-    fail('could not unpack the Node runtime; check the free space in the temporary directory');
-  return path.join(dir, 'package', 'bin', 'node');
-}
-
-function npm(node, args, cwd) {
-  const script = process.env['npm_execpath'];
-  const isScript = script !== undefined && /\.c?js$/.test(script) && existsSync(script);
-  const done = spawnSync(isScript ? node : 'npm', [...(isScript ? [script] : []), ...args], {
-    cwd,
-    stdio: ['ignore', 2, 2],
-    env: {
-      ...process.env,
-      PATH: path.dirname(node) + path.delimiter + (process.env['PATH'] ?? ''),
-    },
+    env: toolEnv(process.execPath),
   });
   if (done.error) fail(`npm could not be started: ${done.error.message}; install npm`);
   if (done.status !== 0) {
     fail(
-      `npm ${args[0]} failed (${done.status ?? done.signal}); see the output above, fix the problem and try again`,
+      `npm ci failed (${done.status ?? done.signal}); see the output above, fix the problem and try again`,
     );
   }
 }

@@ -220,6 +220,11 @@ close_ports() {
 place_bundle() {
   version=$(cat "$1/VERSION")
   case $version in '' | *[!A-Za-z0-9.+-]*) fail 1 "the bundle has no valid version" ;; esac
+  if ldd "$1/lib/node" 2>/dev/null | grep -q 'libatomic.*not found'; then
+    library=$(package_of libatomic "$(package_manager)")
+    { can_install && install_programs "$library"; } ||
+      fail 1 "$library is missing and could not be installed; install it, and try again"
+  fi
   # Check that the bundle runs on this machine, which also warms the compile cache.
   for program in '' daemon; do
     # shellcheck disable=SC2086

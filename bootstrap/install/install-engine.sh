@@ -237,6 +237,7 @@ package_of() {
     ip:*) echo iproute2 ;;
     conntrack:apt-get) echo conntrack ;;
     conntrack:*) echo conntrack-tools ;;
+    libatomic:apt-get | libatomic:zypper) echo libatomic1 ;;
     *) echo "$1" ;;
   esac
 }

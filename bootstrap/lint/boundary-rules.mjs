@@ -58,7 +58,9 @@ function forbid(message, tests) {
       Object.fromEntries(
         Object.entries(tests).map(([type, isMatch]) => [
           type,
-          (node) => void (isMatch(node, context.filename) && context.report({ node, message })),
+          (node) => {
+            if (isMatch(node, context.filename)) context.report({ node, message });
+          },
         ]),
       ),
   };

@@ -43,10 +43,11 @@ export async function writeArchive(options: {
   readonly exclude?: readonly string[];
 }): Promise<Archive> {
   const draft = `${options.file}.${process.pid}.draft`;
+  const entries = await listEntries(options.dir, options.exclude);
   const tar = pack();
   try {
     await Promise.all([
-      fill(tar, options.dir, options.top, await listEntries(options.dir, options.exclude)),
+      fill(tar, options.dir, options.top, entries),
       pipeline(tar, createGzip({ level: 3 }), createWriteStream(draft, { flush: true })),
     ]);
     await rename(draft, options.file);

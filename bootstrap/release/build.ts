@@ -138,7 +138,7 @@ export async function buildProgram(
     outfile,
     bundle: true,
     platform: 'node',
-    target: 'node24',
+    target: 'node26',
     format: 'esm',
     absWorkingDir: root,
     // Keep identifiers for readable stack traces. Minifying the rest halves the code to parse at startup.

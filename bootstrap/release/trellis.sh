@@ -28,9 +28,14 @@ export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX-2}"
 export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_-131072}"
 # Debian's SELinux policy confines the tools that a service runs, such as ip and rsync, unless its program has this type.
 [ ! -e /sys/fs/selinux/booleans/allow_execmem ] || [ ! -w "$lib" ] || chcon -t unconfined_exec_t "$lib/node" || true
+# An upgrade tries a new build with --version, and reports this message.
+if [ "${1-}" = --version ] && ldd "$lib/node" 2>/dev/null | grep -q 'libatomic.*not found'; then
+  echo 'libatomic is missing; run `apt-get install libatomic1` or `dnf install libatomic`, and try again' >&2
+  exit 1
+fi
 case ${1-} in
   daemon)
-    exec "$lib/node" --max-semi-space-size=2 --scavenger-max-new-space-capacity-mb=2 --heap-growing-percent=100 \
+    exec "$lib/node" --max-semi-space-size=2 --heap-growing-percent=100 \
       --v8-pool-size=1 --no-parallel-scavenge --no-memory-reducer --invocation-count-for-feedback-allocation=40 \
       --invocation-count-for-maglev=3000 --invocation-count-for-turbofan=30000 "$lib/daemon.mjs" "$@"
     ;;

@@ -12,7 +12,7 @@ Release: 1
 Summary: Run Docker Compose projects on a cluster of hosts
 License: Apache-2.0
 AutoReqProv: no
-Requires: glibc >= 2.28, libstdc++, conntrack-tools, iproute, iptables, nftables, rsync, systemd, tar
+Requires: glibc >= 2.28, libatomic, libstdc++, conntrack-tools, iproute, iptables, nftables, rsync, systemd, tar
 Recommends: (docker-ce or moby-engine), btrfs-progs, openssh-clients, restic, wireguard-tools
 
 %description

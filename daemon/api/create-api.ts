@@ -104,7 +104,9 @@ export function createApi(context: ApiContext, changes: Partial<ApiLimits> = {})
     },
     openHttps: async ({ address, port, certificate }) => {
       const timeouts = { handshakeTimeout: limits.handshakeMsMax, requestTimeout: uploadMsMax };
-      const onRefused = (): void => void counts.requestsRefused++;
+      const onRefused = (): void => {
+        counts.requestsRefused++;
+      };
       const logins = new JoinRateLimits(() => context.clock.monotonicMs());
       const options = { context, via: 'https', followers, logins, onRefused } as const;
       const made = await makeListener(options, (handler) =>

@@ -257,7 +257,7 @@ export class LeaseLink implements LeaseApi {
         this.#disconnect('it did not respond to the handshake'),
       );
     });
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       const lines = splitter.push(chunk);
       if (lines === null) return this.#disconnect('it sent a message that is too long');
       for (const line of lines) if (this.#socket === socket) this.#take(line);

@@ -131,7 +131,7 @@ export class GuardSocket {
       this.#backlog.delete(connection);
       this.#events.onClose(connection);
     });
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       const lines = splitter.push(chunk);
       if (lines === null) this.#giveUp(socket);
       else this.#takeAll(connection, socket, lines);

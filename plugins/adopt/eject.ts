@@ -79,11 +79,9 @@ export async function eject(
     await requireProgram({ program: 'rsync', purpose: 'copy the data' });
     await writeFiles(context, tools, layout, directory);
     await saveImages(context, [...images.values()], directory);
-    await copyInUse(
-      context,
-      { sources, target: directory, signal: context.signal },
-      async () => void (await change('stop', context.signal)),
-    );
+    await copyInUse(context, { sources, target: directory, signal: context.signal }, async () => {
+      await change('stop', context.signal);
+    });
     assertPrimary(node, storage);
     assertUnshared(await inspectContainers(), sources);
     await assertNoLinkLeaves(directory, layout.dataPaths);

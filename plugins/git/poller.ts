@@ -229,11 +229,12 @@ export class Poller implements GitDirectories {
       const cause: unknown = build.signal.reason ?? thrown;
       if (!(cause instanceof BadCommit)) throw cause;
       const error = cause.message.slice(0, errorCharsMax);
-      return void (await client.call(
+      await client.call(
         'project/finish-deployment',
         { project, commit, request, error },
         { signal },
-      ));
+      );
+      return;
     } finally {
       this.#building.delete(project);
       await log.close({ isOver: true });

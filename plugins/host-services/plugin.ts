@@ -41,7 +41,9 @@ export function withHostServices(plugin: Plugin<RunningDocker>): Plugin<RunningD
             signal,
           );
         },
-        stop: async () => void (await Promise.all([supervisor.stop(), docker.stop()])),
+        stop: async () => {
+          await Promise.all([supervisor.stop(), docker.stop()]);
+        },
         purge: async (signal) => {
           await Promise.all([supervisor.purge(), docker.purge(signal)]);
         },

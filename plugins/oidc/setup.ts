@@ -85,7 +85,7 @@ function issuerUrl(text: string): string {
 function checkCertificate(pem: string): void {
   if (pem.includes('PRIVATE KEY')) throw invalid('--ca-file must not contain a private key');
   try {
-    void new X509Certificate(pem);
+    new X509Certificate(pem);
   } catch (error) {
     throw invalid(`--ca-file must have a certificate in PEM format (${reasonOf(error)})`);
   }

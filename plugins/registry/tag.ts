@@ -51,7 +51,8 @@ async function copyToOtherHost(context: OperationContext, manifest: Hash): Promi
   let why = 'no other host is online';
   for (const host of replicaHostsOf(manifest, others)) {
     try {
-      return void (await context.remote(host, call));
+      await context.remote(host, call);
+      return;
     } catch (error) {
       context.signal.throwIfAborted();
       why = reasonOf(error);

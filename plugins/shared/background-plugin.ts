@@ -14,8 +14,12 @@ export function backgroundPlugin(
           work.onReconcile?.();
           return Promise.resolve({ changes: [], failures: [] });
         },
-        stop: async () => void (await work.stop?.()),
-        purge: async () => void (await work.purge?.()),
+        stop: async () => {
+          await work.stop?.();
+        },
+        purge: async () => {
+          await work.purge?.();
+        },
       };
     },
   };

@@ -50,7 +50,7 @@ export class GuardWatch {
       const hello: ToGuard = { kind: 'hello', v: 1, version: 'bench' };
       socket.write(`${JSON.stringify(hello)}\n`);
     });
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       const atMs = monotonicMs();
       for (const text of splitter.push(bytes) ?? []) {
         const line = JSON.parse(text) as FromGuard;

@@ -34,7 +34,9 @@ export const volumeCloneBenches: BenchGroup = {
     cleanup.defer(() => rm(home, { recursive: true }));
     const dir = `${home}/pool`;
     await shell(`cd ${home}; truncate -s 45G disk; mkfs.btrfs -q disk; mount -m -o loop disk pool`);
-    cleanup.defer(async () => void (await shell(`umount ${dir}`)));
+    cleanup.defer(async () => {
+      await shell(`umount ${dir}`);
+    });
     await prepareDirectory(dir, false);
     const pool = await PoolFiles.read(dir);
     await pool.allocate('source', 0, sizeBytes);

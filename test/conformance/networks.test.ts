@@ -24,7 +24,9 @@ async function onLoopback(
   return {
     nodes,
     frameBytesMax: defaultConfig.frameBytesMax,
-    until: async (check) => void (await eventually(check, { withinMs: 10_000 })),
+    until: async (check) => {
+      await eventually(check, { withinMs: 10_000 });
+    },
     stop: async (index) => cluster.stop(nodes[index] as TestNode),
     close: () => cluster.close(),
   };

@@ -58,6 +58,9 @@ test(
     await steps.through('--redundancy', { until: /./ });
     const [started, oldVersions, beforeMs] = [await startTime(), await versions(), Date.now()];
 
+    const upgrade = `trellis upgrade --all --to trellis-${version}-*.tar.gz`;
+    expect(await steps.type(upgrade, { exit: 1 })).toContain('apt-get install libatomic1');
+    expect(await versions()).toEqual(oldVersions);
     await steps.through('upgrade status');
     expect(await versions()).toEqual([version, version, version]);
     await automated.deploy('upgraded', 0);
@@ -66,7 +69,7 @@ test(
     for (const host of cluster.bed.hosts)
       await host.mustExec('systemctl disable --now trellis-ipv6');
     await automated.deploy('rolled-back', 0);
-    await steps.type(`trellis upgrade --all --to trellis-${version}-*.tar.gz`);
+    await steps.type(upgrade);
     expect(await versions()).toEqual([version, version, version]);
     await automated.deploy('upgraded-again', 0);
     await steps.through('trellis plan');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseArgs } from '../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../daemon/cli/complete.ts';
@@ -24,8 +24,8 @@ const words = fc.array(fc.oneof(fc.constantFrom(...known), fc.string({ maxLength
   maxLength: 8,
 });
 
-test('parses any command line or rejects it with USAGE, and always offers completions', () => {
-  fc.assert(
+test('parses any command line or rejects it with USAGE, and always offers completions', async () => {
+  await fc.assert(
     fc.property(words, (argv) => {
       try {
         parseArgs(commands, argv);
@@ -39,13 +39,13 @@ test('parses any command line or rejects it with USAGE, and always offers comple
   );
 });
 
-test('passes option values to the command exactly as typed', () => {
+test('passes option values to the command exactly as typed', async () => {
   const withText = commands.flatMap((command) =>
     (command.flags ?? [])
       .filter((flag) => flag.kind === 'string')
       .map((flag) => ({ command, flag })),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...withText), fc.string(), ({ command, flag }, text) => {
       const argv = [...command.words, `--${flag.name}=${text}`, '--', ...positionals(command)];
       const { params } = parseArgs(commands, argv);
@@ -58,9 +58,9 @@ function positionals(command: (typeof commands)[number]): string[] {
   return (command.positionals ?? []).map(({ name }) => name);
 }
 
-test('computes a symmetric edit distance, and only suggests one of the given choices', () => {
+test('computes a symmetric edit distance, and only suggests one of the given choices', async () => {
   const word = fc.string({ maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(word, word, fc.array(word), (a, b, choices) => {
       expect(editDistance(a, b)).toBe(editDistance(b, a));
       expect(editDistance(a, b) === 0).toBe(a === b);

@@ -1,5 +1,5 @@
 /** Replicas that have the same edits list the same conflicts, regardless of the order in which they received them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
@@ -122,12 +122,12 @@ function described(documents: Documents): unknown {
   ];
 }
 
-test('reports the same conflicts for the same edits in any order of arrival', () => {
+test('reports the same conflicts for the same edits in any order of arrival', async () => {
   let conflictsSeen = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(step, { minLength: 4, maxLength: 30 }),
-      fc.infiniteStream(fc.nat(1_000)),
+      fc.iterator(fc.nat(1_000)),
       (steps, numbers) => {
         const { peers, all } = play(steps);
         const random = (): number => numbers.next().value as number;

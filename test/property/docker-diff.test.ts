@@ -1,5 +1,5 @@
 /** Property tests for the Docker plugin's reconciliation decisions, given arbitrary sets of containers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ClusterId, HostId, ObjectId } from '../../crdt/ids.ts';
 import type { DesiredInstance } from '../../plugins/api.ts';
@@ -171,8 +171,8 @@ function perform(containers: readonly Observed[], action: Action): Observed[] {
 const containerOf = (action: Action): Observed | null =>
   action.kind === 'create' ? null : action.container;
 
-test('has nothing left to do after its actions are performed', () => {
-  fc.assert(
+test('has nothing left to do after its actions are performed', async () => {
+  await fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       // Containers that have each other's names take several passes to resolve.
       let after: readonly Observed[] = containers;
@@ -183,8 +183,8 @@ test('has nothing left to do after its actions are performed', () => {
   );
 });
 
-test('never touches unmanaged containers or those marked to be kept', () => {
-  fc.assert(
+test('never touches unmanaged containers or those marked to be kept', async () => {
+  await fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       const { actions, foreign } = diff({ self, wanted, keep, containers });
       for (const action of actions) {
@@ -204,8 +204,8 @@ test('never touches unmanaged containers or those marked to be kept', () => {
   );
 });
 
-test('leaves an up-to-date running container alone, and handles each desired instance once', () => {
-  fc.assert(
+test('leaves an up-to-date running container alone, and handles each desired instance once', async () => {
+  await fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       const { actions, foreign, strays } = diff({ self, wanted, keep, containers });
       const touched = actions.map(containerOf).filter((container) => container !== null);
@@ -245,8 +245,8 @@ test('leaves an up-to-date running container alone, and handles each desired ins
   );
 });
 
-test('removes managed containers that are no longer needed, but keeps renamed or copied ones', () => {
-  fc.assert(
+test('removes managed containers that are no longer needed, but keeps renamed or copied ones', async () => {
+  await fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       const { actions } = diff({ self, wanted, keep, containers });
       const removed = new Set(
@@ -270,8 +270,8 @@ test('removes managed containers that are no longer needed, but keeps renamed or
   );
 });
 
-test('keeps the serving container of an instance that has several, as long as it is up to date', () => {
-  fc.assert(
+test('keeps the serving container of an instance that has several, as long as it is up to date', async () => {
+  await fc.assert(
     fc.property(arbInput, ({ wanted, containers, keep }) => {
       const { actions } = diff({ self, wanted, keep, containers });
       const touched = new Set(actions.map((action) => containerOf(action)?.id));
@@ -299,8 +299,8 @@ test('keeps the serving container of an instance that has several, as long as it
   );
 });
 
-test('replaces a serving container only when allowed, and never promotes an unproven leftover container', () => {
-  fc.assert(
+test('replaces a serving container only when allowed, and never promotes an unproven leftover container', async () => {
+  await fc.assert(
     fc.property(arbReplaced, ({ wanted, containers, beside }) => {
       const found = diff({ self, wanted, keep: new Set(), containers });
       const own = containers.find(({ names }) => names.includes(containerNameOf(self, 'web-0')));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   addressesMax,
@@ -19,8 +19,8 @@ const names = fc.uniqueArray(
   { maxLength: 60 },
 );
 
-test('allocates unique, stable addresses inside the subnet', () => {
-  fc.assert(
+test('allocates unique, stable addresses inside the subnet', async () => {
+  await fc.assert(
     fc.property(fc.array(names, { maxLength: 6 }), (rounds) => {
       let allocation = { subnet, addresses: {} as Readonly<Record<string, string>> };
       for (const wanted of rounds) {
@@ -70,11 +70,11 @@ test('recovers addresses from existing containers after the allocation file is l
   expect(reclaim(after, bad)).toBe(after);
 });
 
-test('round-trips addresses, and reports two subnets as overlapping only if they share an address', () => {
+test('round-trips addresses, and reports two subnets as overlapping only if they share an address', async () => {
   const arbSubnet = fc
     .tuple(fc.integer({ min: 0, max: 0xffff_ffff }), fc.integer({ min: 8, max: 32 }))
     .map(([base, length]) => `${formatIpv4(base)}/${length}`);
-  fc.assert(
+  await fc.assert(
     fc.property(arbSubnet, arbSubnet, (left, right) => {
       const a = parseSubnet(left);
       const b = parseSubnet(right);

@@ -2,7 +2,7 @@
  * Runs random operator requests against a real node. A dry run must predict the actual result, including errors, and
  * change nothing. Meanwhile, hosts crash and return, and instances write data that ties them to a host.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { knownLevel } from '../../crdt/levels.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
@@ -304,7 +304,7 @@ async function createRunningCluster(seed: number): Promise<Cluster> {
 test('performs exactly the changes that the dry run reported', async () => {
   const runs = testSize({ quick: 6, full: 15, soak: 100 });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(),
       fc.array(requests, { minLength: 15, maxLength: 25 }),
       async (seed, all) => {

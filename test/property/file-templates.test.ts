@@ -3,7 +3,7 @@
  * the data they are given.
  */
 import { posix } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseDesiredFile } from '../../crdt/file/desired-file.ts';
 import type { ResolvedFile } from '../../crdt/files/model.ts';
@@ -53,8 +53,8 @@ const joined = (parts: readonly string[]) =>
   fc.array(fc.constantFrom(...parts), { maxLength: 8 }).map((all) => all.join(''));
 const hostileText = fc.oneof(joined(pieces), fc.string({ unit: 'grapheme' }));
 
-test('inserts values and metadata verbatim', () => {
-  fc.assert(
+test('inserts values and metadata verbatim', async () => {
+  await fc.assert(
     fc.property(hostileText, hostileText, (value, dc) => {
       const content = filled('<{{ config.a.b }}|{{ host.meta.dc }}>', value, { dc });
       expect(content).toEqual({ text: `<${value}|${dc}>` });
@@ -94,10 +94,10 @@ const statement = fc.oneof(
     .map(([tag, file]) => `{% liquid ${tag} ${file} %}`),
 );
 
-test('gives a template no access to code, files or environment variables, and lets it change no prototype', () => {
+test('gives a template no access to code, files or environment variables, and lets it change no prototype', async () => {
   const outside = /function|native code|root:|devDependencies|Hostile names|PATH|node_modules/;
   let texts = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(statement, { minLength: 1, maxLength: 2 }), (statements) => {
       const body = `{% assign list = "x,y" | split: "," %}{% for i in list %}${statements.join('')}{% endfor %}`;
       const content = filled(body);
@@ -149,7 +149,7 @@ test('lists the external variables that loops and conditions use, but not their 
   });
 });
 
-test('accepts only names and paths that cannot escape to another location', () => {
+test('accepts only names and paths that cannot escape to another location', async () => {
   const path = fc.oneof(
     joined(pathPieces).map((one) => `/${one}`),
     fc.constant('/etc/a'),
@@ -159,7 +159,7 @@ test('accepts only names and paths that cannot escape to another location', () =
     fc.constantFrom('a', 'a.b', 'constructor', '__proto__'),
   );
   let accepted = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(name, path, path, (file, mount, onHost) => {
       const text = JSON.stringify({
         apiVersion: 'trellis/v1',

@@ -1,5 +1,5 @@
 /** For any combination of failures, every difference that `status` reports has a matching finding. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { findingsIn } from '../../daemon/health/findings/findings.ts';
 import { snapshotOf } from '../../daemon/health/live/snapshot.ts';
@@ -153,9 +153,9 @@ beforeAll(async () => {
 
 const failures = fc.tuple(fc.nat(4), fc.array(failure, { maxLength: 6 }));
 
-test('has a finding for every difference in `status`, with a stable ID and text while nothing changes', () => {
+test('has a finding for every difference in `status`, with a stable ID and text while nothing changes', async () => {
   const met = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(failures, ([at, all]) => {
       const world = worlds[at] as FakeCluster;
       const restore = world.keep();
@@ -205,9 +205,9 @@ test('has a finding for every difference in `status`, with a stable ID and text 
   ]);
 });
 
-test('produces the same snapshot with and without cached rows', () => {
+test('produces the same snapshot with and without cached rows', async () => {
   const memories = worlds.map(() => new RowCache());
-  fc.assert(
+  await fc.assert(
     fc.property(failures, ([at, all]) => {
       const world = worlds[at] as FakeCluster;
       const { node, leases } = world;

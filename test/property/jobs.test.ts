@@ -2,7 +2,7 @@
  * Tests scheduled jobs on several hosts over a minimal lease that only tracks epochs. Hosts crash, are partitioned,
  * have skewed clocks and lose responses. No scheduled run may start twice.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
@@ -276,7 +276,7 @@ function apply(world: World, what: typeof fault extends fc.Arbitrary<infer T> ? 
 
 test('never starts a scheduled run twice or overlaps runs, and resumes after the faults stop', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.nat(), fc.array(step, { maxLength: 25 }), async (seed, steps) => {
+    fc.property(fc.nat(), fc.array(step, { maxLength: 25 }), async (seed, steps) => {
       const world = new World(seed);
       for (const one of world.hosts) one.start();
       await world.run(everyMs);

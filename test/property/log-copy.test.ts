@@ -1,5 +1,5 @@
 /** Tests merging two copies of a log: records that one copy lost are recovered from the other. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { mergeLogs } from '../../daemon/replication/log-copy.ts';
 
@@ -9,8 +9,8 @@ const records = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 6 }), {
 });
 const text = (list: readonly Uint8Array[]) => list.map((bytes) => bytes.join());
 
-test('recovers every record that is in either copy, in the order it was written', () => {
-  fc.assert(
+test('recovers every record that is in either copy, in the order it was written', async () => {
+  await fc.assert(
     fc.property(
       records,
       fc.array(fc.nat(3), { minLength: 30, maxLength: 30 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeFrame, encodeHeader, scanLog } from '../../daemon/store/framing.ts';
 
@@ -8,8 +8,8 @@ function fileOf(list: readonly Uint8Array[]): Uint8Array {
   return new Uint8Array(Buffer.concat([encodeHeader(), ...list.map(encodeFrame)]));
 }
 
-test('reads a log truncated at any byte as a prefix of its records, and never as corrupt', () => {
-  fc.assert(
+test('reads a log truncated at any byte as a prefix of its records, and never as corrupt', async () => {
+  await fc.assert(
     fc.property(records, fc.double({ min: 0, max: 1, noNaN: true }), (list, where) => {
       const whole = fileOf(list);
       const cut = whole.subarray(0, Math.floor(where * whole.length));
@@ -21,8 +21,8 @@ test('reads a log truncated at any byte as a prefix of its records, and never as
   );
 });
 
-test('loses at most one record when one byte is corrupted', () => {
-  fc.assert(
+test('loses at most one record when one byte is corrupted', async () => {
+  await fc.assert(
     fc.property(records, fc.nat(), fc.integer({ min: 1, max: 255 }), (list, at, change) => {
       const bytes = fileOf(list);
       const index = at % bytes.length;

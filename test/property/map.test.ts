@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { HostState } from '../../daemon/answers/host.ts';
 import type { WorkState } from '../../daemon/answers/service.ts';
@@ -166,8 +166,8 @@ function expectOrder({ lanes, boxes, width, height }: MapAnswer): void {
   }
 }
 
-test('draws every host once, without overlapping boxes or overflowing text', () => {
-  fc.assert(
+test('draws every host once, without overlapping boxes or overflowing text', async () => {
+  await fc.assert(
     fc.property(known, fc.boolean(), (given, isWhole) => {
       const map = layoutMap(given, { isWhole });
       expectOrder(map);
@@ -188,8 +188,8 @@ test('draws every host once, without overlapping boxes or overflowing text', () 
   );
 });
 
-test('prints every host, with a valid layout on each page', () => {
-  fc.assert(
+test('prints every host, with a valid layout on each page', async () => {
+  await fc.assert(
     fc.property(known, (given) => {
       const pages = mapPages(given, {}, formats.a4);
       pages.forEach(expectOrder);
@@ -200,7 +200,7 @@ test('prints every host, with a valid layout on each page', () => {
   );
 });
 
-test('produces identical output for any order of its input', () => {
+test('produces identical output for any order of its input', async () => {
   const orders = known.chain((given) =>
     fc
       .record({
@@ -218,7 +218,7 @@ test('produces identical output for any order of its input', () => {
       })
       .map((parts) => [given, { ...given, ...parts }] as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(orders, ([one, other]) => {
       expect(renderSvg(layoutMap(other))).toBe(renderSvg(layoutMap(one)));
       expect(JSON.stringify(layoutMap(other))).toBe(JSON.stringify(layoutMap(one)));
@@ -231,7 +231,7 @@ test('produces identical output for any order of its input', () => {
   );
 });
 
-test('keeps the layout unchanged when hosts die and services move', () => {
+test('keeps the layout unchanged when hosts die and services move', async () => {
   const placesOf = ({ lanes, boxes, width, height }: MapAnswer) => [
     [width, height],
     lanes,
@@ -239,16 +239,16 @@ test('keeps the layout unchanged when hosts die and services move', () => {
   ];
   const later = known.chain((before) =>
     fc
-      .tuple(dynamicState(namesOf(before.hosts), before), fc.infiniteStream(hostState))
+      .tuple(dynamicState(namesOf(before.hosts), before), fc.iterator(hostState))
       .map(([work, states]) => {
         const hosts = before.hosts.map((one) => {
-          const { value: state } = states.next();
+          const state = states.next().value!;
           return { ...one, state, silentSince: state === 'dead' ? madeAt : null };
         });
         return [before, { ...before, ...work, hosts }] as const;
       }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(later, fc.boolean(), ([before, after], isWhole) => {
       expect(placesOf(layoutMap(after, { isWhole }))).toEqual(
         placesOf(layoutMap(before, { isWhole })),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { NodeId } from '../../crdt/ids.ts';
 import { defaultConfig } from '../../daemon/base/config.ts';
@@ -36,8 +36,8 @@ const step = fc.oneof(
   fc.record({ do: fc.constant('wait' as const), ms: fc.nat(3_000) }),
 );
 
-test('respects incarnation numbers and schedules finitely many ticks for any incoming messages', () => {
-  fc.assert(
+test('respects incarnation numbers and schedules finitely many ticks for any incoming messages', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), fc.nat(1_000), (steps, seed) => {
       const changes: StatusChange[] = [];
       const sent: NodeId[] = [];
@@ -89,8 +89,8 @@ test('respects incarnation numbers and schedules finitely many ticks for any inc
   );
 });
 
-test('parses or rejects any message from a peer without throwing', () => {
-  fc.assert(
+test('parses or rejects any message from a peer without throwing', async () => {
+  await fc.assert(
     fc.property(fc.anything(), fc.anything(), (body, rumors) => {
       parseBody(body);
       parseBody({ k: 'gossip', r: rumors });

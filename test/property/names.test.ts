@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
 import { virtualAddressOf } from '../../crdt/addresses/virtual-address.ts';
@@ -75,8 +75,8 @@ function inputsOf(
 }
 
 describe('virtual address', () => {
-  it('is link-local and avoids the reserved blocks and those that cloud providers use', () => {
-    fc.assert(
+  it('is link-local and avoids the reserved blocks and those that cloud providers use', async () => {
+    await fc.assert(
       fc.property(hex(32), (id) => {
         const parts = virtualAddressOf(id as ClusterId)
           .split('.')
@@ -103,8 +103,8 @@ describe('virtual address', () => {
 });
 
 describe('renderRules', () => {
-  it('uses only chains managed by Trellis in rules and jumps', () => {
-    fc.assert(
+  it('uses only chains managed by Trellis in rules and jumps', async () => {
+    await fc.assert(
       fc.property(routes, hostId, (all, id) => {
         const rules = renderRules(inputsOf(all.map(withAddress), id));
         const chains = [...(Object.values(chainsOf(id)) as string[]), ...rules.more];
@@ -121,8 +121,8 @@ describe('renderRules', () => {
     );
   });
 
-  it('renders the same rules for any order of services, ports and addresses', () => {
-    const shuffled = fc.tuple(routes, fc.infiniteStream(fc.nat(1000))).map(([all, numbers]) => {
+  it('renders the same rules for any order of services, ports and addresses', async () => {
+    const shuffled = fc.tuple(routes, fc.iterator(fc.nat(1000))).map(([all, numbers]) => {
       const next = () => numbers.next().value as number;
       const mix = <T>(list: readonly T[]) =>
         list
@@ -139,15 +139,15 @@ describe('renderRules', () => {
       }));
       return [all, changed] as const;
     });
-    fc.assert(
+    await fc.assert(
       fc.property(shuffled, hostId, ([all, changed], id) => {
         expect(renderRules(inputsOf(changed, id))).toEqual(renderRules(inputsOf(all, id)));
       }),
     );
   });
 
-  it('balances connections to the virtual address evenly across targets and drops none', () => {
-    fc.assert(
+  it('balances connections to the virtual address evenly across targets and drops none', async () => {
+    await fc.assert(
       fc.property(routes, hostId, fc.option(address), (all, id, sender) => {
         const inputs = inputsOf(all, id);
         const { nat } = renderRules(inputs);
@@ -172,9 +172,9 @@ describe('renderRules', () => {
     );
   });
 
-  it('routes each port of a service address to its targets, and all other ports to a dead end', () => {
+  it('routes each port of a service address to its targets, and all other ports to a dead end', async () => {
     const other = fc.integer({ min: 1, max: 65_535 });
-    fc.assert(
+    await fc.assert(
       fc.property(routes, hostId, other, (all, id, free) => {
         const inputs = inputsOf(all.map(withAddress), id);
         const { nat } = renderRules(inputs);
@@ -203,8 +203,8 @@ describe('renderRules', () => {
     );
   });
 
-  it('forwards traffic from other hosts only to local containers, and skips ports that another process uses', () => {
-    fc.assert(
+  it('forwards traffic from other hosts only to local containers, and skips ports that another process uses', async () => {
+    await fc.assert(
       fc.property(routes, hostId, fc.boolean(), (all, id, isAdvertiseLocal) => {
         const inputs = inputsOf(all, id, { isAdvertiseLocal, open: [] });
         const taken = new Set(
@@ -234,12 +234,12 @@ describe('renderRules', () => {
     );
   });
 
-  it('does not let malicious text in status facts into the rules', () => {
+  it('does not let malicious text in status facts into the rules', async () => {
     const hostile = fc.oneof(
       fc.string(),
       fc.constantFrom('1.2.3.4\n-A INPUT -j DROP', '1.2.3.4/0', '1.2.3.4 -j X', '010.1.1.1'),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(hostile),
         fc.array(hostile),
@@ -338,8 +338,8 @@ describe('block in /etc/hosts', () => {
     .tuple(fc.array(line), fc.constantFrom('\n', ''))
     .map(([lines, end]) => lines.join('\n') + end);
 
-  it('is added and removed without changing any other byte', () => {
-    fc.assert(
+  it('is added and removed without changing any other byte', async () => {
+    await fc.assert(
       fc.property(file, hostId, routes, routes, (text, id, first, second) => {
         const blockOf = (all: ServiceRoute[]) =>
           renderHostsBlock({ hostId: id, virtualAddress, routes: all });
@@ -352,8 +352,8 @@ describe('block in /etc/hosts', () => {
     );
   });
 
-  it('preserves surrounding lines and the blocks of other daemons', () => {
-    fc.assert(
+  it('preserves surrounding lines and the blocks of other daemons', async () => {
+    await fc.assert(
       fc.property(file, file, hostId, hostId, routes, (before, after, id, other, all) => {
         fc.pre(id.slice(0, 8) !== other.slice(0, 8) && all.length > 0);
         const block = renderHostsBlock({ hostId: id, virtualAddress, routes: all });

@@ -3,7 +3,7 @@
  * within the time budget.
  */
 import type { Stream } from '@libp2p/interface';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readVariables } from '../../crdt/compose/env-text.ts';
 import { replaceVariables } from '../../crdt/compose/variables.ts';
@@ -400,7 +400,7 @@ function feed(bytes: Uint8Array, packetBytes: number): string[] {
     pause: () => void (stream.readStatus = 'paused'),
     abort: ({ message }: Error) => void errors.push(message),
   };
-  void new FramedStream(stream as unknown as Stream, frameBytesMax);
+  new FramedStream(stream as unknown as Stream, frameBytesMax);
   for (let at = 0; at < bytes.length && stream.readStatus === 'readable'; at += packetBytes)
     receive({ data: bytes.subarray(at, at + packetBytes) });
   return errors;
@@ -422,15 +422,19 @@ describe.each(Object.entries(parsers))('parser for %s', (_name, parser) => {
     expect(errors.find((message) => unclear.test(message))).toBeUndefined();
   };
 
-  test('handles short inputs within the time budget', () => {
+  test('handles short inputs within the time budget', async () => {
     const numRuns = testSize({ quick: 50, full: 1_000, soak: 30_000 });
-    fc.assert(fc.property(few(12), check), { seed: 33, numRuns });
+    await fc.assert(fc.property(few(12), check), { seed: 33, numRuns });
   });
 
-  test('handles repetitive inputs of the maximum size within the time budget', () => {
+  test('handles repetitive inputs of the maximum size within the time budget', async () => {
     const input = fc.tuple(few(3), few(3), few(2)).map((parts) => repeated(parts, charsMax));
     const numRuns = testSize({ quick: 2, full: 60, soak: 600 });
-    fc.assert(fc.property(fc.noBias(input), check), { seed: 33, numRuns, endOnFailure: true });
+    await fc.assert(fc.property(fc.noBias(input), check), {
+      seed: 33,
+      numRuns,
+      endOnFailure: true,
+    });
     for (const parts of known) check(repeated(parts, charsMax));
   }, 900_000);
 });

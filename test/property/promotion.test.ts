@@ -1,5 +1,5 @@
 /** Makes random edits and promotions among three environments, through the real operations. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { PromoteAnswer } from '../../plugins/promotion/answers.ts';
 import { makeChange } from '../../plugins/promotion/model/change.ts';
@@ -68,7 +68,7 @@ async function publish(chain: Chained, env: string, name: string): Promise<boole
 }
 
 function check(run: (chain: Chained, all: Step[]) => Promise<void>): Promise<void> {
-  const property = fc.asyncProperty(steps, async (all) => {
+  const property = fc.property(steps, async (all) => {
     const chain = await Chained.make(envs.toReversed());
     try {
       await run(chain, all);
@@ -145,7 +145,7 @@ test('promoting separately equals promoting together, and reverting undoes each 
   }),
 );
 
-test('a change keeps its ID through YAML and JSON, whatever text it contains', () => {
+test('a change keeps its ID through YAML and JSON, whatever text it contains', async () => {
   const text = fc.string({ unit: 'binary' });
   const leaf = fc.oneof(text, fc.integer(), fc.boolean(), fc.constant(null), fc.array(text));
   const fields = fc.array(
@@ -154,7 +154,7 @@ test('a change keeps its ID through YAML and JSON, whatever text it contains', (
       fc.tuple(leaf, leaf),
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fields, fc.constantFrom('yaml', 'json'), (entries, format) => {
       const change = makeChange('1.10', new Map(entries));
       expect(parseChangeFile(formatChangeFile(change, [], format), 'f')).toEqual([change]);

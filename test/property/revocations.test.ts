@@ -2,7 +2,7 @@
  * All hosts agree on who is authorized regardless of the order of records, and removed operators cannot restore their
  * own access.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { hex } from '../../crdt/ids.ts';
 import type { Hash } from '../../crdt/ids.ts';
@@ -119,10 +119,10 @@ function described(roster: Roster): unknown {
 
 const vouching = [...base, ...sessions.map(({ record }) => record)];
 
-test('authorizes the same operators, hosts and sessions for any order of arrival', () => {
+test('authorizes the same operators, hosts and sessions for any order of arrival', async () => {
   const acts = fc.array(act, { minLength: 1, maxLength: 12 });
-  fc.assert(
-    fc.property(acts, fc.infiniteStream(fc.nat()), (made, keys) => {
+  await fc.assert(
+    fc.property(acts, fc.iterator(fc.nat()), (made, keys) => {
       const all = [...vouching, ...recordsOf(made)];
       const shuffled = all
         .map((record) => ({ record, key: keys.next().value as number }))
@@ -134,9 +134,9 @@ test('authorizes the same operators, hosts and sessions for any order of arrival
   );
 });
 
-test('ignores later records from a removed operator, except a removal of the operator who removed them', () => {
+test('ignores later records from a removed operator, except a removal of the operator who removed them', async () => {
   const late = fc.array(act, { maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(late, (made) => {
       const admin = { by: 0, known: 99 } as const;
       const before = recordsOf([

@@ -1,5 +1,5 @@
 /** Every host computes the same members, regardless of the order in which it receives the records. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { hex } from '../../crdt/ids.ts';
 import { consentBytes, seal } from '../../crdt/records.ts';
@@ -110,13 +110,13 @@ function described(roster: Roster): unknown {
 const inOrder = new Roster(kit.clusterId, crypto);
 for (const record of records) inOrder.accept(record);
 
-test('builds the same roster for any order of arrival, with duplicates and corrupted copies', () => {
+test('builds the same roster for any order of arrival, with duplicates and corrupted copies', async () => {
   expect(inOrder.records().size).toBe(records.length);
   const order = fc.shuffledSubarray([...records, ...records], {
     minLength: 2 * records.length,
     maxLength: 2 * records.length,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(order, fc.array(fc.nat(records.length - 1), { maxLength: 5 }), (arrivals, bad) => {
       const roster = new Roster(kit.clusterId, crypto);
       const hashes = new Set<string>();

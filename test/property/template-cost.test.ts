@@ -1,5 +1,5 @@
 /** No template may stall the daemon. Each must produce the same text or error every time, within the time budget. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { inlineBytesMax } from '../../crdt/files/model.ts';
 import type { ResolvedFile } from '../../crdt/files/model.ts';
@@ -125,8 +125,8 @@ const statement = fc.oneof(
   fc.tuple(operand, value).map(([a, b]) => `{% cycle ${a}: ${b} %}`),
 );
 
-test('renders generated templates over large values in time and with the same result twice', () => {
-  fc.assert(
+test('renders generated templates over large values in time and with the same result twice', async () => {
+  await fc.assert(
     fc.property(statement, (body) => {
       const template = list + text + pattern + blanks + loop(body);
       expect(render(template)).toBe(render(template));

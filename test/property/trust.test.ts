@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, expect, test } from 'vitest';
 import { readJsonLines } from '../../daemon/api/lines.ts';
 import { systemClock } from '../../daemon/base/clock.ts';
@@ -19,8 +19,8 @@ beforeAll(async () => {
   cluster = await newCluster();
 });
 
-test('round-trips any bytes through base32, regardless of case, look-alike characters and grouping', () => {
-  fc.assert(
+test('round-trips any bytes through base32, regardless of case, look-alike characters and grouping', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ minLength: 1, maxLength: 64 }),
       fc.integer({ min: 1, max: 9 }),
@@ -38,14 +38,14 @@ test('round-trips any bytes through base32, regardless of case, look-alike chara
   );
 });
 
-test('accepts only the exact code as an invitation', () => {
+test('accepts only the exact code as an invitation', async () => {
   const { code } = cluster.invite({ uses: 100 });
   const check = (text: string): boolean =>
     'invite' in checkCode(cluster.roster, { code: text }, { nowWallMs: Date.now() });
   const mutated = fc
     .tuple(fc.nat(code.length - 1), fc.string({ minLength: 0, maxLength: 2 }))
     .map(([at, by]) => code.slice(0, at) + by + code.slice(at + 1));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(mutated, fc.string({ maxLength: 300 })), (text) => {
       expect(check(text)).toBe(canonical(text.trim()) === canonical(code));
     }),
@@ -60,7 +60,7 @@ test('rejects any request from an unauthenticated client with an error code, and
     await expect(act()).rejects.toBeInstanceOf(ClusterError);
   };
   await fc.assert(
-    fc.asyncProperty(fc.jsonValue(), fc.ipV4(), async (body, address) => {
+    fc.property(fc.jsonValue(), fc.ipV4(), async (body, address) => {
       await refused(() => admission.join(body, address));
       await refused(() => admission.check(body, address));
       expect(() => acceptIntroduction(cluster.roster, body)).toThrow(ClusterError);
@@ -70,7 +70,7 @@ test('rejects any request from an unauthenticated client with an error code, and
   expect(cluster.roster.records().size).toBe(before);
 });
 
-test('rejects a call that consists of random bytes with a proper error', () => {
+test('rejects a call that consists of random bytes with a proper error', async () => {
   const { clusterId } = cluster.founding;
   const guard = new CallGuard({
     clusterId,
@@ -79,7 +79,7 @@ test('rejects a call that consists of random bytes with a proper error', () => {
     clock: systemClock,
     log: silentLog,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 500 }), (bytes) => {
       expect(() => guard.check(bytes)).toThrow(ClusterError);
     }),
@@ -87,10 +87,10 @@ test('rejects a call that consists of random bytes with a proper error', () => {
   );
 });
 
-test('rejects a recovery key with one changed character', () => {
+test('rejects a recovery key with one changed character', async () => {
   const { recovery } = cluster.founding;
   const start = recovery.lastIndexOf(':') + 1;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: start, max: recovery.length - 1 }),
       fc.constantFrom(...'23456789abcdefgh'.split('')),
@@ -105,8 +105,8 @@ test('rejects a recovery key with one changed character', () => {
   );
 });
 
-test('converts any machine name to a host name that the roster accepts', () => {
-  fc.assert(
+test('converts any machine name to a host name that the roster accepts', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme', maxLength: 300 }), (name) => {
       expect(nameSchema.safeParse(dnsLabelOf(name)).success).toBe(true);
     }),
@@ -116,7 +116,7 @@ test('converts any machine name to a host name that the roster accepts', () => {
 
 test('reads JSON lines the same way however the bytes are chunked', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.jsonValue(), { maxLength: 20 }),
       fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 }),
       async (values, sizes) => {

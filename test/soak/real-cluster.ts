@@ -173,21 +173,27 @@ export class RealCluster implements Cluster {
         return await this.#stopDaemon(host, 'KILL');
       case 'fill disk':
         this.#full.add(host);
-        return void (await host.mustExec(fillDisk));
+        await host.mustExec(fillDisk);
+        return;
       case 'free disk':
         this.#full.delete(host);
-        return void (await host.mustExec('rm /srv/filler'));
+        await host.mustExec('rm /srv/filler');
+        return;
       case 'break storage plugin':
-        return void (await host.mustExec(`rm -rf ${brokenPluginPath}; touch ${brokenPluginPath}`));
+        await host.mustExec(`rm -rf ${brokenPluginPath}; touch ${brokenPluginPath}`);
+        return;
       case 'repair storage plugin':
-        return void (await host.mustExec(`rm -f ${brokenPluginPath}`));
+        await host.mustExec(`rm -f ${brokenPluginPath}`);
+        return;
       case 'docker network prune':
-        return void (await host.mustExec('docker network prune -f'));
+        await host.mustExec('docker network prune -f');
+        return;
       case 'docker system prune':
         // Without a registry, no host could get the image back.
-        return void (await host.mustExec(
+        await host.mustExec(
           `docker system prune -f --volumes ${this.#forge === null ? '' : '--all'}`,
-        ));
+        );
+        return;
       case 'docker restart':
         await host.stopEngine();
         return await host.startEngine();

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { cached } from './cached-files.ts';
 
 const packages = [
-  ['?essential', 'mawk', 'systemd', 'systemd-sysv', 'dbus', 'kmod', 'libstdc++6'],
+  ['?essential', 'mawk', 'systemd', 'systemd-sysv', 'dbus', 'kmod', 'libstdc++6', 'libatomic1'],
   ['curl', 'iproute2', 'busybox-static', 'linux-image-cloud-arm64'],
   ['iptables', 'nftables', 'conntrack', 'wireguard-tools'],
 ].flat();

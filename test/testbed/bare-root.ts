@@ -28,6 +28,7 @@ const toInstall = [
   'iptables',
   'nftables',
   'conntrack',
+  'libatomic1',
   'rsync',
   'btrfs-progs',
   'haproxy',

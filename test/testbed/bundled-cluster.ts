@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { globSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { cached } from './cached-files.ts';
 import { TestCluster } from './cluster.ts';
 
 const root = path.dirname(path.dirname(import.meta.dirname));
@@ -36,8 +37,8 @@ export function releasedCommits(): readonly string[] {
 }
 
 /**
- * Builds the bundle of a commit with that commit's own build script, and leaves it unpacked in the empty directory
- * `dir`.
+ * Builds the bundle of a commit with that commit's own build script, dependencies and Node.js, and leaves it unpacked in
+ * the empty directory `dir`.
  */
 export function layOutCommit(commit: string, dir: string, version: string): Promise<void> {
   return buildCommit(commit, `layOut('${dir}', '${version}')`);
@@ -53,11 +54,17 @@ async function buildCommit(commit: string, call: string): Promise<void> {
   const work = mkdtempSync(path.join(tmpdir(), 'trellis-commit-'));
   try {
     await run('sh', ['-c', `git archive ${commit} | tar -x -C ${work}`], root);
-    symlinkSync(path.join(root, 'node_modules'), path.join(work, 'node_modules'));
+    const install = `mkdir "$1"; cd "$1"; cp ${work}/package*.json .; npm ci --ignore-scripts --include=dev --include=optional`;
+    const modules = path.join(
+      await cached(`modules-${commit.slice(0, 8)}`, install),
+      'node_modules',
+    );
+    symlinkSync(modules, path.join(work, 'node_modules'));
+    const node = path.join(modules, `node-linux-${process.arch}/bin/node`);
     // Releases up to 0.3.0 have the script directly in bootstrap/.
     const [builder] = globSync(`${work}/bootstrap/{release/,}build.ts`);
     const script = `const build = await import('${builder}'); await build.${call};`;
-    await run(process.execPath, ['--input-type=module', '-e', script], work);
+    await run(node, ['--input-type=module', '-e', script], work);
   } finally {
     rmSync(work, { recursive: true, force: true });
   }

@@ -14,7 +14,7 @@ const rootsDir = '/var/tmp/trellis-roots';
 
 const packages = [
   ['linux-image-cloud-amd64', 'initramfs-tools', 'systemd', 'systemd-sysv', 'udev'],
-  ['btrfs-progs', 'rsync', 'postgresql-15'],
+  ['btrfs-progs', 'rsync', 'postgresql-15', 'libatomic1'],
   ['wireguard-tools', 'iproute2', 'iptables', 'iputils-ping', 'kmod'],
 ].flat();
 

@@ -355,7 +355,7 @@ export class GuardHost {
     await once(socket, 'connect');
     const splitter = new LineSplitter(1 << 20);
     const replies = new Map<number, (reply: GuardReply) => void>();
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       for (const text of splitter.push(bytes) ?? []) {
         const line = JSON.parse(text) as FromGuard;
         if (line.kind === 'reply') replies.get(line.id)?.(line.reply);
@@ -444,7 +444,7 @@ export class GuardHost {
       this.tell({ kind: 'hello', v: 1, version: 'test' });
       this.tell({ kind: 'desired', desired: this.desired() });
     });
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       for (const line of splitter.push(bytes) ?? []) this.#onLine(JSON.parse(line) as FromGuard);
     });
     // The socket may not exist yet, or may have closed with the guard. Keep reconnecting until the process exits.

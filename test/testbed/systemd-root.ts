@@ -42,12 +42,13 @@ mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io --include=${[...p
 chroot "$root.draft" systemctl --quiet enable systemd-networkd.service
 chroot "$root.draft" systemctl --quiet disable haproxy.service
 chroot "$root.draft" systemctl --quiet mask ${maskedUnits.join(' ')}
-${cached.length === 0 ? '' : downloadScript(cached)}ln -sf ../run/systemd/resolve/stub-resolv.conf "$root.draft/etc/resolv.conf"
+${downloadScript(['libatomic1', ...cached])}ln -sf ../run/systemd/resolve/stub-resolv.conf "$root.draft/etc/resolv.conf"
 mv "$root.draft" "$root"`;
 
 /**
  * Returns the path of the root file system. The first call needs mmdebstrap and a Debian mirror, and takes about a
- * minute. mmdebstrap starts none of the services that it installs. `cached` packages are only downloaded.
+ * minute. mmdebstrap starts none of the services that it installs. `cached` packages are only downloaded, as is
+ * libatomic1, which a minimal host lacks.
  */
 export async function systemdRoot(
   extraPackages: readonly string[] = [],

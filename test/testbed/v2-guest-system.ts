@@ -34,6 +34,7 @@ const packages = [
   'haproxy',
   'kmod',
   'libstdc++6',
+  'libatomic1',
 ];
 const kernelPackage = 'linux-image-cloud-amd64';
 /** The modules that the kernel needs to access its first disk. */

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { connect, performServerHandshake } from 'node:http2';
 import { createConnection } from 'node:net';
-import { Duplex } from 'node:stream';
+import { Duplex, type Readable, type Writable } from 'node:stream';
 import { reasonOf } from '../../base/errors.ts';
 import { type Transport, unreachableError } from '../client.ts';
 import type { Terminal } from '../../commands/terminal.ts';
@@ -51,7 +51,7 @@ export async function connectBySsh(
     child.on('error', (error) => reject(new Error(`cannot run ssh: ${reasonOf(error)}`)));
     child.on('close', () => reject(new Error(failureIn(errors))));
   });
-  const pipes = Duplex.from({ readable: child.stdout, writable: child.stdin });
+  const pipes = duplexOf(child.stdout, child.stdin);
   const session = connect('http://relay', { settings, createConnection: () => pipes });
   const close = (): void => {
     session.destroy();
@@ -90,9 +90,7 @@ export async function relay(socket: string): Promise<void> {
   stdout.write(greeting);
   // The client speaks first, so that the greeting is the end of what it has received.
   await once(stdin, 'readable');
-  const session = performServerHandshake(Duplex.from({ readable: stdin, writable: stdout }), {
-    settings,
-  });
+  const session = performServerHandshake(duplexOf(stdin, stdout), { settings });
   session.setLocalWindowSize(settings.initialWindowSize);
   session.on('stream', (stream) => {
     const daemon = createConnection(socket);
@@ -102,4 +100,9 @@ export async function relay(socket: string): Promise<void> {
     stream.pipe(daemon).pipe(stream);
   });
   await once(session, 'close');
+}
+
+function duplexOf(readable: Readable, writable: Writable): Duplex {
+  // @ts-expect-error Node.js accepts a pair of its own streams, but its type declarations do not.
+  return Duplex.from({ readable, writable });
 }

@@ -184,7 +184,7 @@ class SocketStream extends AbstractMessageStream {
   constructor(socket: Socket, direction: 'inbound' | 'outbound') {
     super({ log: noopLogger, direction, maxReadBufferLength: readBufferBytesMax });
     this.#socket = socket;
-    socket.on('data', (bytes) => this.onData(bytes));
+    socket.on('data', (bytes: Buffer) => this.onData(bytes));
     socket.on('drain', () => this.safeDispatchEvent('drain'));
     socket.on('error', (error) => this.abort(error));
     socket.on('close', () => this.onTransportClosed());

@@ -305,7 +305,7 @@ export class Transport {
     const { certificate, nowMs } = this.#options;
     // The connection object needs no reference here, because the socket's event listeners keep it from being garbage
     // collected.
-    void new Link({ open, direction, certificate, events, nowMs });
+    new Link({ open, direction, certificate, events, nowMs });
   }
 
   /**

@@ -27,10 +27,14 @@ export const beside = signal<readonly ExtraFile[]>([]);
  * names and sizes would miss a file that was replaced by one of the same size.
  */
 let extraFileChanges = 0;
-beside.subscribe(() => void extraFileChanges++);
+beside.subscribe(() => {
+  extraFileChanges++;
+});
 /** Values to add to `.env`. They may be secrets, and so are not saved in drafts. */
 export const variables = signal<Variables>({});
-variables.subscribe(() => void extraFileChanges++);
+variables.subscribe(() => {
+  extraFileChanges++;
+});
 /** Warnings about parts of a `docker run` command that could not be converted. */
 export const notes = signal<readonly string[]>([]);
 /** The error to show when a file or command could not be read. */

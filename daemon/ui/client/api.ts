@@ -1,5 +1,5 @@
 /**
- * A typed API client for browsers and Node 18 or later. It calls operations by name and depends only on `fetch`.
+ * A typed API client for browsers and Node.js. It calls operations by name and depends only on `fetch`.
  *
  *     const api = makeApi({ token: () => token });
  *     const hosts = await api.call('host/ls', {});

@@ -3,6 +3,7 @@
  * shows one row re-renders only when that row changes.
  */
 import { signal, type Signal } from '@preact/signals';
+import { dependOn } from './depend-on.ts';
 
 export class Table<Row> {
   readonly #rows = new Map<string, Signal<Row | undefined>>();
@@ -16,7 +17,7 @@ export class Table<Row> {
 
   /** Returns all rows in insertion order. A component that calls this re-renders on every change to the table. */
   all(): readonly Row[] {
-    void this.#change.value;
+    dependOn(this.#change);
     this.#all ??= [...this.#rows.values()].flatMap((row) => row.peek() ?? []);
     return this.#all;
   }

@@ -12,6 +12,7 @@ import { cluster } from '../data/store.ts';
 import { StatusIcon } from '../parts/status.tsx';
 import { peersInEnvironment } from './environments.ts';
 import { count } from '../../../crdt/listed.ts';
+import { dependOn } from '../data/depend-on.ts';
 import { identity, hasAccess } from '../data/permissions.ts';
 
 /** Data older than this is considered stale. The host sends a message every three seconds. */
@@ -19,7 +20,7 @@ const freshMs = 6_000;
 
 /** Returns the age of the data if it is stale, or null if it is current. */
 function staleMs(): number | null {
-  void nowMs.value;
+  dependOn(nowMs);
   if (lastUpdateMs.value === null) return null;
   const ageMs = Date.now() - lastUpdateMs.value;
   return streamError.value !== null || ageMs > freshMs ? ageMs : null;

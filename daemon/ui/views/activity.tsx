@@ -100,7 +100,10 @@ function List({ until }: { readonly until: string | null }) {
 function useActivityUpdates(onUpdate: () => void): void {
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   useSignalEffect(() => {
-    void [store.events.all(), store.services.all(), cluster()?.newestEdit];
+    // These calls subscribe the effect to the data.
+    store.events.all();
+    store.services.all();
+    cluster();
     if (!isPageActive.value) return;
     timer.current ??= setTimeout(() => {
       timer.current = undefined;

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect, useMemo } from 'preact/hooks';
 import { count } from '../../../crdt/listed.ts';
+import { dependOn } from '../data/depend-on.ts';
 import { store } from '../data/store.ts';
 import { addKeys } from '../keys.ts';
 import { Choice, choicesOf, Filter as Words, NameChoice } from '../parts/filters.tsx';
@@ -65,7 +66,7 @@ function Groups({ filter }: { readonly filter: Filter }) {
   // When the filter changes, the list is sorted again, and rows that remain are not re-rendered.
   const shown = useMemo(() => ({ current: wanted }), [JSON.stringify(filter)]);
   const sorted = useSignal(0);
-  void sorted.value;
+  dependOn(sorted);
   const { groups, moved } = keepOrder(shown.current, wanted);
   shown.current = groups;
   const sort = (): void => {

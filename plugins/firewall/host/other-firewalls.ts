@@ -75,7 +75,10 @@ async function revertOpening(machine: Machine, { tool, port, zone }: Opening): P
   const state = await run(machine, ['firewall-cmd', '--state']);
   if (state.isMissing) return;
   const words = [`--zone=${zone}`, `--remove-port=${port}/tcp`];
-  if (state.code !== 0) return void (await mustRun(machine, ['firewall-offline-cmd', ...words]));
+  if (state.code !== 0) {
+    await mustRun(machine, ['firewall-offline-cmd', ...words]);
+    return;
+  }
   await mustRun(machine, ['firewall-cmd', ...words]);
   await mustRun(machine, ['firewall-cmd', ...words, '--permanent']);
 }

@@ -6,7 +6,7 @@ export const basePackages = words(`
   initramfs-tools busybox zstd systemd-sysv systemd-resolved systemd-timesyncd udev dbus kmod procps login
   ca-certificates curl openssl openssh-server sudo docker.io docker-cli apparmor iptables iproute2 nftables conntrack
   rsync btrfs-progs wireguard-tools haproxy e2fsprogs dosfstools fdisk util-linux-extra efibootmgr grub2-common
-  grub-pc-bin grub-efi-amd64-bin ipxe open-iscsi mdadm kexec-tools`);
+  grub-pc-bin grub-efi-amd64-bin ipxe open-iscsi mdadm kexec-tools libatomic1`);
 
 /** The daemon installs these when a host first needs them. */
 export const onDemandPackages = words(

@@ -122,6 +122,8 @@ async function remove(kind: ServerKind, program: ManagedProgram): Promise<void> 
   await program.remove();
   if (kind !== 'time') return;
   for (const unit of timeUnits)
-    if (await isInUse({ unit }))
-      return void (await mustRunTool('systemctl', ['start', '--no-block', unit]));
+    if (await isInUse({ unit })) {
+      await mustRunTool('systemctl', ['start', '--no-block', unit]);
+      return;
+    }
 }

@@ -430,7 +430,8 @@ export class ManagedStorage {
           (await Subvolumes.find(this.#layout.path)) !== null
         )
           throw new Error(`${quarantined} cannot be swapped in; copy its files from ${path}`);
-        return void (await swapDirectory(this.#parts, path));
+        await swapDirectory(this.#parts, path);
+        return;
       }
       this.#assertPrimary();
       try {

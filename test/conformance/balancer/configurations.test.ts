@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
@@ -148,7 +148,7 @@ test(
   { timeout: 900_000 },
   async () => {
     await fc.assert(
-      fc.asyncProperty(routes, async (balancer) => {
+      fc.property(routes, async (balancer) => {
         const all = filesOf(balancer, dir);
         expect(await validateFiles(join(dir, 'files'), all)).toBeNull();
         const heads = all['haproxy.cfg']!.split('\n').filter((line) => /^[a-z]/.test(line));
@@ -181,7 +181,7 @@ test(
   { timeout: 900_000 },
   async () => {
     await fc.assert(
-      fc.asyncProperty(routes, async (balancer) => {
+      fc.property(routes, async (balancer) => {
         await using haproxy = await startHaproxy(balancer);
         const { sites } = balancer;
         for (const { name, aliases, tls } of sites) {

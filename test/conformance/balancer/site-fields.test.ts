@@ -11,6 +11,7 @@ import {
   createServer,
   type Http2ServerRequest,
   type Http2ServerResponse,
+  type ServerHttp2Stream,
 } from 'node:http2';
 import { createServer as createHttpsServer } from 'node:https';
 import { expect, onTestFinished, test } from 'vitest';
@@ -87,7 +88,7 @@ test.each([
 
 test('streams a gRPC call in both directions and forwards its trailers', async () => {
   const port = await freePort();
-  const server = createServer().on('stream', (stream, headers) => {
+  const server = createServer().on('stream', (stream: ServerHttp2Stream, headers) => {
     stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });
     stream.on('wantTrailers', () =>
       stream.sendTrailers({ 'grpc-status': '0', 'x-te': headers['te'] }),

@@ -1,5 +1,5 @@
 /** Generates small Compose projects. Every name in a case includes the case's ID, so that many cases fit in one project. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 type Fields = Readonly<Record<string, unknown>>;
 

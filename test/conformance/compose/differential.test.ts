@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runCommand } from '../../../bootstrap/local-cluster/run-command.ts';
 import { readVariables } from '../../../crdt/compose/env-text.ts';
@@ -83,9 +83,10 @@ function askTrellis(one: NamedCase): { meaning: unknown; reports: readonly strin
 test.each(Object.entries(generators))(
   'Trellis and Docker Compose agree on %s',
   async (_, generator) => {
-    const cases = fc
-      .sample(generator, { seed, numRuns })
-      .map((one, i) => ({ ...one, id: `s${i}` }));
+    const cases = (await fc.sample(generator, { seed, numRuns })).map((one, i) => ({
+      ...one,
+      id: `s${i}`,
+    }));
     const ours = new Map(cases.map((one) => [one, askTrellis(one)]));
     for (const { reports } of ours.values())
       for (const report of reports) expect(report).toMatch(/^[\w.]+:[1-9]\d*\b/);

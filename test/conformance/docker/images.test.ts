@@ -206,7 +206,9 @@ test('exchanges images between both image stores, and removes one that the conta
     createTestHost('io', 'installed'),
     createTestHost('in', 'debian-13'),
   ]);
-  onTestFinished(async () => void (await Promise.all([old.destroy(), current.destroy()])));
+  onTestFinished(async () => {
+    await Promise.all([old.destroy(), current.destroy()]);
+  });
   await Promise.all([old.startEngine(), current.startEngine()]);
   const [onOld, onCurrent] = await Promise.all([
     startPlugin(old, h1, { config, peers: [blobDir(current)] }),

@@ -2,7 +2,7 @@
 import { writeFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DesiredFirewall } from '../../../plugins/firewall/schema/desired.ts';
 import { policyOf } from '../../../plugins/firewall/host/policy.ts';
@@ -257,7 +257,7 @@ function packetsFor(made: World): readonly Packet[] {
 test(
   'loads random firewalls that behave as intended, and keeps malicious text out of the rules',
   { timeout: 1_200_000 },
-  () => {
+  async () => {
     let formerNumbered: number | null = null;
     const verdicts = new Set<string>();
     const check = (made: World): void => {
@@ -291,7 +291,7 @@ test(
       });
       expect(wrong.slice(0, 3)).toEqual([]);
     };
-    fc.assert(fc.property(world, check), {
+    await fc.assert(fc.property(world, check), {
       numRuns: testSize({ quick: 60, full: 200, soak: 1_000 }),
       endOnFailure: true,
     });

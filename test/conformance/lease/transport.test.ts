@@ -105,8 +105,12 @@ async function middle(target: number): Promise<{ port: number; cut(): void; heal
       [inbound, outbound],
       [outbound, inbound],
     ] as const) {
-      from.on('data', (bytes) => void (isCut || to.write(bytes)));
-      from.on('close', () => void (isCut || to.destroy()));
+      from.on('data', (bytes) => {
+        if (!isCut) to.write(bytes);
+      });
+      from.on('close', () => {
+        if (!isCut) to.destroy();
+      });
       from.on('error', () => from.destroy());
       others.push(from);
     }

@@ -50,7 +50,7 @@ export interface Outcome {
 }
 
 const [directory, traefik, seed, hash] = process.argv.slice(2) as [string, string, string, string];
-const generator = new Generator(Number(seed), hash);
+const generator = await Generator.create(Number(seed), hash);
 const projects = generator.projects(15);
 const requests = new Map(
   projects.map((one) => [one, generator.requests(one, one.twist === '' ? 100 : 40)]),
@@ -251,7 +251,12 @@ async function startHaproxy(
   );
   const ended = once(child, 'exit');
   await eventually(() => control.running(), { withinMs: 30_000, what: 'haproxy responds' });
-  return { [Symbol.asyncDispose]: async () => void (child.kill('SIGKILL'), await ended) };
+  return {
+    [Symbol.asyncDispose]: async () => {
+      child.kill('SIGKILL');
+      await ended;
+    },
+  };
 }
 
 async function sendAll(project: Project): Promise<(string | null)[]> {

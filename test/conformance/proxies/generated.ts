@@ -1,5 +1,5 @@
 /** Generates Traefik configurations, labeled projects and requests from a seed. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export type Labels = Record<string, string>;
 
@@ -236,8 +236,12 @@ export class Generator {
   readonly #hash: string;
 
   /** `hash` is that of the password 'right'. */
-  constructor(seed: number, hash: string) {
-    this.#numbers = fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 50_000 });
+  static async create(seed: number, hash: string): Promise<Generator> {
+    return new Generator(await fc.sample(fc.noBias(fc.nat()), { seed, numRuns: 50_000 }), hash);
+  }
+
+  private constructor(numbers: number[], hash: string) {
+    this.#numbers = numbers;
     this.#hash = hash;
   }
 

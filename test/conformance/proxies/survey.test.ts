@@ -24,7 +24,9 @@ afterAll(() => host?.destroy());
 
 async function create(...args: string[]): Promise<string> {
   const id = (await docker('create', ...args)).trim();
-  onTestFinished(async () => void (await docker('rm', id)));
+  onTestFinished(async () => {
+    await docker('rm', id);
+  });
   return id;
 }
 

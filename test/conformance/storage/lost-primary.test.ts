@@ -173,7 +173,9 @@ test("resumes replication as soon as the primary's host returns, however often i
   await until(() => expect(b.row()?.reason).toContain('HOST_UNREACHABLE'));
   rig.cut.add(a.id);
   let tries = 0;
-  rig.onOpen = () => void tries++;
+  rig.onOpen = () => {
+    tries++;
+  };
   // With backoff, the next attempt would come after eight seconds.
   await until(() => expect(tries).toBe(3), 20_000);
   rig.cut.delete(a.id);

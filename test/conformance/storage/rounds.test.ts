@@ -88,7 +88,9 @@ test('two standbys get a small change from one `btrfs send`, on streams that sta
     await replicated([b, c], 'mark', mark);
   }
   let opened = 0;
-  rig.onOpen = () => void opened++;
+  rig.onOpen = () => {
+    opened++;
+  };
   const [sends, snapshots] = [runs(/^btrfs send/), runs(/subvolume snapshot/)];
   for (const mark of ['one', 'two', 'three']) {
     put(a, 'mark', mark);

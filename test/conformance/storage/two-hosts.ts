@@ -203,7 +203,9 @@ export class RigHost {
       heldAgoMs: () => this.heldAgoMs,
       confirmCopies: (_id, epoch, copies) => (this.confirmed = { epoch, copies }),
       hasLastWrite: () => Promise.resolve(this.hasLastWrite),
-      restart: () => void this.restarts++,
+      restart: () => {
+        this.restarts++;
+      },
       pause: () => {
         if (!this.pauseWorks) return Promise.resolve(null);
         this.pauses++;
@@ -254,7 +256,9 @@ export class RigHost {
       },
       log: { debug: quiet, info: quiet, warn: quiet, error: quiet },
       stateDir: this.#stateDir,
-      requestReconcile: () => void this.reconciles++,
+      requestReconcile: () => {
+        this.reconciles++;
+      },
       timers: new Timers(systemClock),
       reportDamage: quiet,
       publish: (_topic, value) => {

@@ -1,5 +1,5 @@
 /** Generators for every message that a guard can send. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Message } from '../../../daemon/lease/wire/messages.ts';
 import { leaseLimits } from '../../../daemon/lease/model.ts';

@@ -3,7 +3,7 @@
  * addition to the simulation's per-step invariants, a majority of one configuration grants leases. A configuration that
  * is two behind must never grant, and no epoch may be reused.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareRefs } from '../../../daemon/lease/chain/voter-config.ts';
 import { majorityOf } from '../../../daemon/lease/model.ts';
@@ -161,9 +161,9 @@ test('a voter with a slow disk does not overwrite a newer configuration with an 
   ]);
 });
 
-test('in any schedule, each configuration number is unique, no voter votes early, epochs only increase, and the chain makes progress', () => {
+test('in any schedule, each configuration number is unique, no voter votes early, epochs only increase, and the chain makes progress', async () => {
   const start = fc.constantFrom('a', 'ab', 'abc', 'abcd');
-  fc.assert(
+  await fc.assert(
     fc.property(start, fc.array(step, { maxLength: 250, size: 'max' }), (voters, steps) => {
       play(voters, steps);
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { definitions } from '../../../daemon/lease/wire/codec-constants.ts';
 import { FrameDecoder, FrameEncoder } from '../../../daemon/lease/wire/codec.ts';
@@ -21,8 +21,8 @@ function framesOf(all: readonly (readonly Message[])[]): Uint8Array[] {
   return all.flatMap((each) => encoder.encode(each));
 }
 
-test('all kinds of messages survive a round trip across successive batches on a connection', () => {
-  fc.assert(
+test('all kinds of messages survive a round trip across successive batches on a connection', async () => {
+  await fc.assert(
     fc.property(turns, (all) => {
       const encoder = new FrameEncoder();
       const decoder = new FrameDecoder();
@@ -35,8 +35,8 @@ test('all kinds of messages survive a round trip across successive batches on a 
   );
 });
 
-test('reencoding a decoded message produces the same bytes', () => {
-  fc.assert(
+test('reencoding a decoded message produces the same bytes', async () => {
+  await fc.assert(
     fc.property(turns, (all) => {
       const decoder = new FrameDecoder();
       const frames = framesOf(all);
@@ -47,8 +47,8 @@ test('reencoding a decoded message produces the same bytes', () => {
   );
 });
 
-test('a truncated frame yields a prefix of its messages or is rejected', () => {
-  fc.assert(
+test('a truncated frame yields a prefix of its messages or is rejected', async () => {
+  await fc.assert(
     fc.property(messages, where, (all, at) => {
       for (const frame of framesOf([all])) {
         const cut = frame.subarray(0, Math.floor(at * frame.length));
@@ -60,8 +60,8 @@ test('a truncated frame yields a prefix of its messages or is rejected', () => {
   );
 });
 
-test('decoding never throws when a frame of the connection is missing', () => {
-  fc.assert(
+test('decoding never throws when a frame of the connection is missing', async () => {
+  await fc.assert(
     fc.property(turns, fc.nat(), (all, missing) => {
       const frames = framesOf(all);
       const decoder = new FrameDecoder();
@@ -71,9 +71,9 @@ test('decoding never throws when a frame of the connection is missing', () => {
   );
 });
 
-test('decoding never throws on corrupted bytes', () => {
+test('decoding never throws on corrupted bytes', async () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(turns, changes, (all, list) => {
       const decoder = new FrameDecoder();
       for (const frame of framesOf(all)) {
@@ -85,8 +85,8 @@ test('decoding never throws on corrupted bytes', () => {
   );
 });
 
-test('decoding never throws on arbitrary bytes', () => {
-  fc.assert(
+test('decoding never throws on arbitrary bytes', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
       expect(isResult(new FrameDecoder().decode(bytes))).toBe(true);
     }),
@@ -94,7 +94,7 @@ test('decoding never throws on arbitrary bytes', () => {
   );
 });
 
-test('decoding never throws on parts with valid kinds and arbitrary fields', () => {
+test('decoding never throws on parts with valid kinds and arbitrary fields', async () => {
   const kind = fc.oneof(
     fc.integer({ min: 1, max: 17 }),
     fc.constantFrom(...Object.values(definitions)),
@@ -108,7 +108,7 @@ test('decoding never throws on parts with valid kinds and arbitrary fields', () 
     }),
   );
   const part = fc.tuple(kind, fields).map(([of, bytes]) => [of, bytes.length, ...bytes]);
-  fc.assert(
+  await fc.assert(
     fc.property(messages, fc.array(part, { maxLength: 5 }), (all, parts) => {
       const decoder = new FrameDecoder();
       // Give the decoder some definitions first, so that random references can be valid.

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { DurableRecord } from '../../../daemon/lease/core-api.ts';
 import { compactRecords, decodeLog, encodeBatch } from '../../../daemon/lease/wire/durable.ts';
@@ -40,8 +40,8 @@ function wholeBefore(frames: readonly Uint8Array[], bytes: number): number {
   return frames.filter((frame) => (end += frame.length) <= bytes).length;
 }
 
-test('a log truncated at any byte yields the complete batches and is never reported as corrupt', () => {
-  fc.assert(
+test('a log truncated at any byte yields the complete batches and is never reported as corrupt', async () => {
+  await fc.assert(
     fc.property(batches, where, (all, at) => {
       const frames = all.map((batch) => encodeBatch(batch));
       const whole = joined(frames);
@@ -55,8 +55,8 @@ test('a log truncated at any byte yields the complete batches and is never repor
   );
 });
 
-test('a log that grew before its contents were written is truncated there', () => {
-  fc.assert(
+test('a log that grew before its contents were written is truncated there', async () => {
+  await fc.assert(
     fc.property(
       batches,
       fc.array(record, { minLength: 1, maxLength: 3 }),
@@ -86,8 +86,8 @@ test("a log is also truncated if only part of a frame's header was written", () 
   }
 });
 
-test('a corrupted byte is reported and loses its batch and all later ones', () => {
-  fc.assert(
+test('a corrupted byte is reported and loses its batch and all later ones', async () => {
+  await fc.assert(
     fc.property(batches, fc.nat(), fc.integer({ min: 1, max: 255 }), (all, position, change) => {
       const frames = all.map((batch) => encodeBatch(batch));
       const bytes = joined(frames);
@@ -103,8 +103,8 @@ test('a corrupted byte is reported and loses its batch and all later ones', () =
   );
 });
 
-test('decoding a log never throws on arbitrary bytes', () => {
-  fc.assert(
+test('decoding a log never throws on arbitrary bytes', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const read = decodeLog(bytes);
       expect(read.goodBytes).toBeLessThanOrEqual(bytes.length);
@@ -112,7 +112,7 @@ test('decoding a log never throws on arbitrary bytes', () => {
   );
 });
 
-test('a compacted log has the same meaning and no duplicate records', () => {
+test('a compacted log has the same meaning and no duplicate records', async () => {
   const meaning = (records: readonly DurableRecord[]) => {
     const last = new Map<string, DurableRecord>();
     for (const one of records) {
@@ -121,7 +121,7 @@ test('a compacted log has the same meaning and no duplicate records', () => {
     }
     return last;
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(record, { maxLength: 30 }), (records) => {
       const compact = compactRecords(records);
       const before = meaning(records);
@@ -140,12 +140,12 @@ test('a compacted log has the same meaning and no duplicate records', () => {
   );
 });
 
-test('a guard that is killed at any byte of a write recovers its last complete state', () => {
+test('a guard that is killed at any byte of a write recovers its last complete state', async () => {
   const states = fc.array(fc.jsonValue({ maxDepth: 2 }), { minLength: 1, maxLength: 6 });
   const dir = mkdtempSync(join(tmpdir(), 'trellis-slots-'));
   const file = join(dir, 'lease.state');
   try {
-    fc.assert(
+    await fc.assert(
       fc.property(states, where, (list, at) => {
         rmSync(file, { force: true });
         const store = new VolatileStore(dir, slotBytes);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import {
@@ -61,9 +61,9 @@ const mayVote = ({ isNever, isMute, isLeaving }: VoterHost): boolean =>
   !isNever && !isMute && !isLeaving;
 
 describe('voter selection', () => {
-  test('does not depend on the order of hosts', () => {
-    fc.assert(
-      fc.property(world, fc.infiniteStream(fc.nat()), (input, numbers) => {
+  test('does not depend on the order of hosts', async () => {
+    await fc.assert(
+      fc.property(world, fc.iterator(fc.nat()), (input, numbers) => {
         const shuffle = <T>(list: readonly T[]) =>
           list
             .map((item) => ({ item, key: numbers.next().value ?? 0 }))
@@ -75,8 +75,8 @@ describe('voter selection', () => {
     );
   });
 
-  test('is idempotent', () => {
-    fc.assert(
+  test('is idempotent', async () => {
+    await fc.assert(
       fc.property(world, (input) => {
         const chosen = chooseVoters(input);
         expect(chooseVoters({ ...input, current: chosen })).toEqual(chosen);
@@ -84,8 +84,8 @@ describe('voter selection', () => {
     );
   });
 
-  test('returns an odd, sorted set of eligible members that is no larger than the host count calls for', () => {
-    fc.assert(
+  test('returns an odd, sorted set of eligible members that is no larger than the host count calls for', async () => {
+    await fc.assert(
       fc.property(world, (input) => {
         const able = input.hosts.filter(mayVote);
         const chosen = chooseVoters(input);
@@ -100,8 +100,8 @@ describe('voter selection', () => {
     );
   });
 
-  test('keeps every voter that has not been dead for long if the number of voters is right, within two sites', () => {
-    fc.assert(
+  test('keeps every voter that has not been dead for long if the number of voters is right, within two sites', async () => {
+    await fc.assert(
       fc.property(world, (given) => {
         const input = {
           ...given,
@@ -122,8 +122,8 @@ describe('voter selection', () => {
     );
   });
 
-  test('gives no site a majority if hosts that can vote are online in three sites', () => {
-    fc.assert(
+  test('gives no site a majority if hosts that can vote are online in three sites', async () => {
+    await fc.assert(
       fc.property(world, (input) => {
         const online = input.hosts.filter((host) => mayVote(host) && host.deadForMs === null);
         fc.pre(new Set(online.map(({ location }) => location)).size >= 3);
@@ -146,8 +146,8 @@ describe('voter selection', () => {
     expect(chooseVoters(mixed)).toEqual(current);
   });
 
-  test('never adds a dead host or one without a guard, even if an operator selected it', () => {
-    fc.assert(
+  test('never adds a dead host or one without a guard, even if an operator selected it', async () => {
+    await fc.assert(
       fc.property(chosenWorld, (input) => {
         const dead = input.hosts.filter(({ deadForMs, isMute }) => deadForMs !== null || isMute);
         const chosen = chooseVoters(input);
@@ -160,8 +160,8 @@ describe('voter selection', () => {
 });
 
 describe('the steps toward the selected voters', () => {
-  test('converge, and never remove a live voter while a dead one could be removed', () => {
-    fc.assert(
+  test('converge, and never remove a live voter while a dead one could be removed', async () => {
+    await fc.assert(
       fc.property(chosenWorld, (input) => {
         const isAlive = (host: HostId): boolean =>
           input.hosts.some((one) => one.host === host && one.deadForMs === null);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encode } from '../../../crdt/codec.ts';
 import type { ClusterId, ObjectId } from '../../../crdt/ids.ts';
@@ -32,8 +32,8 @@ const value: fc.Arbitrary<LeafValue> = fc.oneof(
   fc.array(fc.constantFrom('', 'x', '{{'), { maxLength: 2 }),
 );
 
-test('turns any document into a plan that hosts can decode and render', () => {
-  fc.assert(
+test('turns any document into a plan that hosts can decode and render', async () => {
+  await fc.assert(
     fc.property(fc.dictionary(fc.constantFrom(...pointers), value, { maxKeys: 4 }), (leaves) => {
       const doc = new MemoryDocument();
       const all = Object.entries({ ...good, ...leaves });

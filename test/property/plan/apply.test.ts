@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import { applyEdits, diffFile } from '../../../crdt/file/apply-file.ts';
@@ -47,8 +47,8 @@ function content(view: EnvView): unknown {
   };
 }
 
-test('round-trips a service through document leaves', () => {
-  fc.assert(
+test('round-trips a service through document leaves', async () => {
+  await fc.assert(
     fc.property(serviceSpec('site'), (spec) => {
       const service = objectFromLeaves('service', id, objectToLeaves('service', spec)) as Service;
       expect(service).toMatchObject({
@@ -65,8 +65,8 @@ test('round-trips a service through document leaves', () => {
   );
 });
 
-test('ignores leaves from a newer version when reading, and preserves them on apply', () => {
-  fc.assert(
+test('ignores leaves from a newer version when reading, and preserves them on apply', async () => {
+  await fc.assert(
     fc.property(desiredFile, desiredFile, (first, second) => {
       const doc = new MemoryDocument();
       apply(doc, first);
@@ -87,8 +87,8 @@ test('round-trips a role through document leaves', () => {
   expect(objectFromLeaves('role', id, objectToLeaves('role', role))).toEqual(role);
 });
 
-test('round-trips a storage through document leaves', () => {
-  fc.assert(
+test('round-trips a storage through document leaves', async () => {
+  await fc.assert(
     fc.property(desiredFile, ({ storage = [] }) => {
       for (const spec of storage) {
         const once = objectFromLeaves('storage', id, objectToLeaves('storage', spec)) as Storage;
@@ -99,8 +99,8 @@ test('round-trips a storage through document leaves', () => {
   );
 });
 
-test('matches the file after an apply, and writes nothing when it is applied again', () => {
-  fc.assert(
+test('matches the file after an apply, and writes nothing when it is applied again', async () => {
+  await fc.assert(
     fc.property(desiredFile, desiredFile, (first, second) => {
       const doc = new MemoryDocument();
       const newId = idMaker();
@@ -119,8 +119,8 @@ test('matches the file after an apply, and writes nothing when it is applied aga
   );
 });
 
-test('changes nothing when an exported environment is applied again under any source name', () => {
-  fc.assert(
+test('changes nothing when an exported environment is applied again under any source name', async () => {
+  await fc.assert(
     fc.property(desiredFile, (file) => {
       const doc = new MemoryDocument();
       apply(doc, file);
@@ -137,8 +137,8 @@ test('changes nothing when an exported environment is applied again under any so
   );
 });
 
-test('writes only the fields that differ', () => {
-  fc.assert(
+test('writes only the fields that differ', async () => {
+  await fc.assert(
     fc.property(desiredFile, desiredFile, (first, second) => {
       const doc = new MemoryDocument();
       const newId = idMaker();
@@ -273,8 +273,8 @@ test('adopts objects created by commands, and keeps unspecified fields of object
   });
 });
 
-test('assigns each port a unique, stable number regardless of order', () => {
-  fc.assert(
+test('assigns each port a unique, stable number regardless of order', async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 }), { maxLength: 40 }),
       fc.array(fc.tuple(fc.nat({ max: 39 }), fc.integer({ min: 19_990, max: 20_010 })), {
@@ -300,7 +300,7 @@ test('assigns each port a unique, stable number regardless of order', () => {
   expect(resolveNumbers(new Map(), all).without).toHaveLength(1);
 });
 
-test('keeps the cached view equal to a freshly built one after any edit', () => {
+test('keeps the cached view equal to a freshly built one after any edit', async () => {
   const values = fc.constantFrom<LeafValue>(
     null,
     true,
@@ -366,7 +366,7 @@ test('keeps the cached view equal to a freshly built one after any edit', () => 
       }),
     },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       desiredFile,
       fc.array(fc.array(put, { maxLength: 3 }), { maxLength: 12 }),
@@ -386,8 +386,8 @@ test('keeps the cached view equal to a freshly built one after any edit', () => 
   );
 });
 
-test('builds the same view regardless of the order in which objects are listed', () => {
-  fc.assert(
+test('builds the same view regardless of the order in which objects are listed', async () => {
+  await fc.assert(
     fc.property(desiredFile, desiredFile, (a, b) => {
       const doc = new MemoryDocument();
       const newId = idMaker();

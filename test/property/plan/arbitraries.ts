@@ -1,7 +1,7 @@
 /** Generators for random configuration files, and an in-memory document. */
 import type { RoleSpec } from '../../../crdt/kinds/role.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafOwner, LeafSource } from '../../../crdt/document/leaf-source.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import { copySetsLevel } from '../../../crdt/levels.ts';
@@ -59,8 +59,8 @@ function shuffled<T>(items: readonly T[]): fc.Arbitrary<T[]> {
 }
 
 describe('lease candidates', () => {
-  test('list each host once, either as a candidate or with the reason it was skipped', () => {
-    fc.assert(
+  test('list each host once, either as a candidate or with the reason it was skipped', async () => {
+    await fc.assert(
       fc.property(world, ([inputs, dynamic]) => {
         for (const subject of subjectsOf(inputs)) {
           const { hosts, passedOver, leaving } = candidatesFor(subject, inputs, dynamic);
@@ -79,7 +79,7 @@ describe('lease candidates', () => {
     );
   });
 
-  test('are the same for any order of the inputs', () => {
+  test('are the same for any order of the inputs', async () => {
     const reordered = world.chain(([inputs, dynamic]) =>
       fc.tuple(
         fc.constant([inputs, dynamic] as const),
@@ -93,7 +93,7 @@ describe('lease candidates', () => {
         }),
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(reordered, ([[inputs, dynamic], { load, ...parts }]) => {
         const other = { ...inputs, ...parts };
         const theirs = leaseSubjects(other);
@@ -108,7 +108,7 @@ describe('lease candidates', () => {
     );
   });
 
-  test('keep their order when a host other than the holder is removed', () => {
+  test('keep their order when a host other than the holder is removed', async () => {
     const smaller = world.chain(([inputs, dynamic]) =>
       fc.tuple(
         fc.constant(inputs),
@@ -116,7 +116,7 @@ describe('lease candidates', () => {
         fc.constantFrom(...(inputs.hosts.length === 0 ? [hostOf(0)] : inputs.hosts)),
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(smaller, ([inputs, dynamic, gone]) => {
         const rest = { ...inputs, hosts: inputs.hosts.filter(({ id }) => id !== gone.id) };
         for (const subject of subjectsOf(inputs)) {
@@ -134,8 +134,8 @@ describe('lease candidates', () => {
     );
   });
 
-  test('never include a host that is excluded by role, selector, dedicated role, freeze, drain or replica state', () => {
-    fc.assert(
+  test('never include a host that is excluded by role, selector, dedicated role, freeze, drain or replica state', async () => {
+    await fc.assert(
       fc.property(world, ([inputs, dynamic]) => {
         const mayCarry = eligibilityOf(inputs.roles);
         for (const subject of subjectsOf(inputs)) {
@@ -157,8 +157,8 @@ describe('lease candidates', () => {
     );
   });
 
-  test('are the same for a storage and all services that follow it', () => {
-    fc.assert(
+  test('are the same for a storage and all services that follow it', async () => {
+    await fc.assert(
       fc.property(world, ([inputs, dynamic]) => {
         for (const { storage, services } of subjectsOf(inputs)) {
           const all: (Service | Storage)[] = [...services, ...(storage === null ? [] : [storage])];
@@ -169,8 +169,8 @@ describe('lease candidates', () => {
     );
   });
 
-  test('include the host that the plan chose', () => {
-    fc.assert(
+  test('include the host that the plan chose', async () => {
+    await fc.assert(
       fc.property(cluster, (inputs) => {
         const first = plan(inputs, sha256);
         for (const subject of subjectsOf(inputs)) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { failedOver } from '../../../daemon/health/load/failovers.ts';
 import type { Placement } from '../../../crdt/plan.ts';
@@ -244,8 +244,8 @@ describe('failover of non-exclusive services', () => {
     return world;
   }
 
-  test('runs every slot once on its planned host 15 s after any sequence of faults', () => {
-    fc.assert(
+  test('runs every slot once on its planned host 15 s after any sequence of faults', async () => {
+    await fc.assert(
       fc.property(script, (steps) => {
         const world = play(steps, () => {});
         world.split([]);
@@ -260,8 +260,8 @@ describe('failover of non-exclusive services', () => {
     );
   });
 
-  test('emits the same events for the same faults', () => {
-    fc.assert(
+  test('emits the same events for the same faults', async () => {
+    await fc.assert(
       fc.property(script, (steps) => {
         expect(play(steps, () => {}).events).toEqual(play(steps, () => {}).events);
       }),
@@ -270,9 +270,9 @@ describe('failover of non-exclusive services', () => {
   });
 
   // The move count is kept in memory, so only hosts that stayed up the whole time have it.
-  test('moves a slot at most three times an hour for any pattern of host crashes', () => {
+  test('moves a slot at most three times an hour for any pattern of host crashes', async () => {
     const quarters = fc.integer({ min: 4, max: 120 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(quarters, quarters), { maxLength: 16 }), (steps) => {
         const world = createWorld(4, [perRole(1)]);
         for (const [down, up] of steps) {

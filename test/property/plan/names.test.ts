@@ -1,5 +1,5 @@
 /** Checks the name tables of generated projects against a model of Docker's resolver, on any placement. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Service } from '../../../crdt/objects.ts';
 import { namesInNetworks } from '../../../daemon/plan/render/network-names.ts';
@@ -55,8 +55,8 @@ function meantBy(name: string, client: Service, services: readonly Service[]): S
   );
 }
 
-test('a name reaches the services that it means, whichever others run on the same host', () => {
-  fc.assert(
+test('a name reaches the services that it means, whichever others run on the same host', async () => {
+  await fc.assert(
     fc.property(anyServices, (services) => {
       const routes = services
         .filter(isRoutable)

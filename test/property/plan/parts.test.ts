@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decode, encode, equalBytes } from '../../../crdt/codec.ts';
 import { encodeLists } from '../../../crdt/encoded-lists.ts';
@@ -16,8 +16,8 @@ const value = fc.letrec((tie) => ({
   ),
 })).any;
 
-test('treats values as equal exactly when their canonical bytes are equal', () => {
-  fc.assert(
+test('treats values as equal exactly when their canonical bytes are equal', async () => {
+  await fc.assert(
     fc.property(value, value, (a, b) => {
       const isSame = equalBytes(encode({ a }), encode({ a: b }));
       expect(isSameValue({ a }, { a: b })).toBe(isSame);
@@ -30,8 +30,8 @@ test('treats values as equal exactly when their canonical bytes are equal', () =
 describe('plan inputs', () => {
   const read = (inputs: PlanInputs) => decode(encode(inputs)) as PlanInputs;
 
-  test('encode to the same bytes when their lists are assembled from cached parts', () => {
-    fc.assert(
+  test('encode to the same bytes when their lists are assembled from cached parts', async () => {
+    await fc.assert(
       fc.property(cluster, (inputs) => {
         for (let time = 0; time < 2; time++)
           expect(equalBytes(encodeLists(inputs), encode(inputs))).toBe(true);
@@ -39,8 +39,8 @@ describe('plan inputs', () => {
     );
   });
 
-  test('reuse the unchanged parts of the previous inputs without changing their content', () => {
-    fc.assert(
+  test('reuse the unchanged parts of the previous inputs without changing their content', async () => {
+    await fc.assert(
       fc.property(cluster, cluster, (before, after) => {
         const previous = plan(before, sha256).placements;
         const inputs = read({ ...after, previous });

@@ -2,7 +2,7 @@
 import { objectFromLeaves, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import type { Role, Service, Storage } from '../../../crdt/objects.ts';

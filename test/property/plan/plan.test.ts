@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases/leases.ts';
@@ -29,8 +29,8 @@ const grown = fc
   .tuple(cluster, cluster)
   .map(([before, after]): PlanInputs => ({ ...after, previous: plan(before, sha256).placements }));
 
-test('produces the same plan and hash for any order of the inputs', () => {
-  fc.assert(
+test('produces the same plan and hash for any order of the inputs', async () => {
+  await fc.assert(
     fc.property(
       grown.chain((inputs) => fc.tuple(fc.constant(inputs), shuffled(inputs))),
       ([inputs, other]) => {
@@ -41,8 +41,8 @@ test('produces the same plan and hash for any order of the inputs', () => {
   );
 });
 
-test('changes nothing when planning again', () => {
-  fc.assert(
+test('changes nothing when planning again', async () => {
+  await fc.assert(
     fc.property(grown, (inputs) => {
       const first = plan(inputs, sha256);
       const second = plan({ ...inputs, previous: first.placements }, sha256);
@@ -52,14 +52,14 @@ test('changes nothing when planning again', () => {
   );
 });
 
-test('respects roles, selectors, instance limits, capacity and ports', () => {
-  fc.assert(
+test('respects roles, selectors, instance limits, capacity and ports', async () => {
+  await fc.assert(
     fc.property(cluster, (inputs) => {
       expect(findViolations(inputs, plan(inputs, sha256))).toEqual([]);
     }),
     { numRuns: testSize({ quick: 100, full: 400 }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(grown, (inputs) => {
       expect(findViolations(inputs, plan(inputs, sha256))).toEqual([]);
     }),
@@ -67,9 +67,9 @@ test('respects roles, selectors, instance limits, capacity and ports', () => {
   );
 });
 
-test('does not move instances when hosts die or recover', () => {
-  fc.assert(
-    fc.property(cluster, fc.infiniteStream(fc.boolean()), (inputs, alive) => {
+test('does not move instances when hosts die or recover', async () => {
+  await fc.assert(
+    fc.property(cluster, fc.iterator(fc.boolean()), (inputs, alive) => {
       const first = plan(inputs, sha256);
       const hosts = inputs.hosts.map((host) => ({ ...host, isAlive: alive.next().value === true }));
       const after = placesOf(plan({ ...inputs, hosts, previous: first.placements }, sha256));
@@ -78,8 +78,8 @@ test('does not move instances when hosts die or recover', () => {
   );
 });
 
-test('does not move or stop instances on a host that has not reported its resources yet', () => {
-  fc.assert(
+test('does not move or stop instances on a host that has not reported its resources yet', async () => {
+  await fc.assert(
     fc.property(cluster, (inputs) => {
       const first = plan(inputs, sha256);
       const hosts = inputs.hosts.map((host) => ({ ...host, cpu: 0, memoryBytes: 0 }));
@@ -89,8 +89,8 @@ test('does not move or stop instances on a host that has not reported its resour
   );
 });
 
-test('moves only services with `relocatable: yes` to make space for a new service', () => {
-  fc.assert(
+test('moves only services with `relocatable: yes` to make space for a new service', async () => {
+  await fc.assert(
     fc.property(cluster, (inputs) => {
       const newest = inputs.services.at(-1);
       const first = plan({ ...inputs, services: inputs.services.slice(0, -1) }, sha256);
@@ -104,8 +104,8 @@ test('moves only services with `relocatable: yes` to make space for a new servic
   );
 });
 
-test('moves a service without `relocatable: yes` only when its host is drained or no longer eligible', () => {
-  fc.assert(
+test('moves a service without `relocatable: yes` only when its host is drained or no longer eligible', async () => {
+  await fc.assert(
     fc.property(grown, (inputs) => {
       const after = placesOf(plan(inputs, sha256));
       const services = new Map(inputs.services.map((service) => [service.id, service]));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
@@ -60,9 +60,9 @@ const returned = fc
     return { ...inputs, previous: compute(inputs).placements };
   });
 
-test('spreads instances more evenly with each plan until nothing moves', () => {
+test('spreads instances more evenly with each plan until nothing moves', async () => {
   let moved = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(returned, (given) => {
       let inputs = given;
       for (;;) {

@@ -1,5 +1,5 @@
 /** Tests that public keys are accepted as people paste them, and that no input becomes more than its own line. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { withMarkedLines } from '../../../plugins/accounts/host/user-keys.ts';
 import { formatKey, parseKeys, storedKeys } from '../../../plugins/accounts/schema/keys.ts';
@@ -75,12 +75,12 @@ test.each([
   expect(read(text)).not.toContain('hunter2');
 });
 
-test('every accepted key is one printable line that parses to itself', () => {
+test('every accepted key is one printable line that parses to itself', async () => {
   const piece = fc.oneof(
     fc.constantFrom(key, rsa, options, '\n', '\r', ' ', ' =', '#', '"', '\\'),
     fc.string({ unit: 'binary', maxLength: 4 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 8 }), (pieces) => {
       const lines = read(`${other} ${pieces.join('')}`);
       fc.pre(typeof lines !== 'string');

@@ -24,7 +24,10 @@ function watched(check: Check, more: OperationHooks = {}) {
   const hooks = operationHooks as unknown as OperationHooks[];
   hooks.push({ ...more, checks: [check, ...(more.checks ?? [])] });
   operationHookOwners.push('teams');
-  onTestFinished(() => void [hooks.pop(), operationHookOwners.pop()]);
+  onTestFinished(() => {
+    hooks.pop();
+    operationHookOwners.pop();
+  });
   const node = new FakeNode(['h1', 'h2', 'h3']);
   const leases = new FakeLeases(node, ['h1', 'h2', 'h3']);
   node.publishFact = (topic?: string, value?: unknown) => node.setFact(topic ?? '', 'h1', value);

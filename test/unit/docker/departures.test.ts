@@ -36,7 +36,9 @@ function leaver(ends: Promise<void> = Promise.resolve()) {
         }),
     },
     lifecycle: { retire: (instance: string) => (retired.push(instance), ends) },
-    onChange: () => void said++,
+    onChange: () => {
+      said++;
+    },
   } as unknown as DepartureParts);
   const container = { names: [containerNameOf(self as never, 'site-0')] } as unknown as Observed;
   const follow = (view: Partial<DesiredView>): void =>

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { HealthCheck } from '../../../crdt/objects.ts';
@@ -39,7 +39,7 @@ test('demultiplexes output frames however the bytes are chunked', async () => {
     maxLength: 8,
   });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       frames,
       fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1, maxLength: 20 }),
       async (list, cuts) => {

@@ -341,7 +341,10 @@ services: { site: { role: web, image: demo/site:1, count: { perRole: 2 } } }`;
   const hooks = operationHooks as unknown as OperationHooks[];
   hooks.push({ protection });
   operationHookOwners.push('teams');
-  onTestFinished(() => void [hooks.pop(), operationHookOwners.pop()]);
+  onTestFinished(() => {
+    hooks.pop();
+    operationHookOwners.pop();
+  });
   expect(states()).toEqual(['unprotected']);
   expect(ids()).toEqual(['plugin-error:teams on h1']);
   isBroken = false;

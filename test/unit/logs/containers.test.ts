@@ -1,7 +1,7 @@
 import { appendFileSync, existsSync, mkdtempSync, renameSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { ContainerCollector } from '../../../plugins/logs/collect/containers.ts';
 import { Masker } from '../../../daemon/base/masker.ts';
@@ -85,23 +85,20 @@ afterAll(() => rmSync(root, { recursive: true }));
 describe("a container's output", () => {
   test('is never repeated, and never missing without a gap, through rotations and crashes', async () => {
     const step = fc.constantFrom('print', 'rotate', 'rotate', 'poll', 'collect', 'restartDaemon');
-    const property = fc.asyncProperty(
-      fc.array(step, { minLength: 8, maxLength: 25 }),
-      async (steps) => {
-        const container = await started();
-        for (const name of steps) await container[name]();
-        const texts = await container.collect();
-        container.collector!.close();
-        let last = -1;
-        for (const [index, text] of texts.entries()) {
-          if (text.startsWith('[gap]')) continue;
-          expect(Number(text)).toBeGreaterThan(last);
-          if (Number(text) > last + 1) expect(texts[index - 1]).toEqual(gap);
-          last = Number(text);
-        }
-        expect(last).toBe(container.written - 1);
-      },
-    );
+    const property = fc.property(fc.array(step, { minLength: 8, maxLength: 25 }), async (steps) => {
+      const container = await started();
+      for (const name of steps) await container[name]();
+      const texts = await container.collect();
+      container.collector!.close();
+      let last = -1;
+      for (const [index, text] of texts.entries()) {
+        if (text.startsWith('[gap]')) continue;
+        expect(Number(text)).toBeGreaterThan(last);
+        if (Number(text) > last + 1) expect(texts[index - 1]).toEqual(gap);
+        last = Number(text);
+      }
+      expect(last).toBe(container.written - 1);
+    });
     await fc.assert(property, { numRuns: testSize({ quick: 20, full: 200 }) });
   });
 

@@ -170,7 +170,9 @@ test('when a source fails during a transfer, another one resumes where it stoppe
   const first = c.network.connected()[0] === a.id ? a : b;
   const started = Promise.withResolvers<void>();
   const fetched = c.blobs.fetch(hash, {
-    onProgress: (done) => void (done > 0 && done < content.length && started.resolve()),
+    onProgress: (done) => {
+      if (done > 0 && done < content.length) started.resolve();
+    },
   });
   await started.promise;
   await cluster.stop(first);

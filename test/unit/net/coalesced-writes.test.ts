@@ -25,9 +25,10 @@ test("a message's length and ciphertext are sent in a single write", async () =>
     side.addEventListener('message', ({ data }) =>
       pieces.push('append' in data ? [...data].length : 1),
     );
+  const [server, client] = await Promise.all([encrypter(far.log), encrypter(near.log)]);
   const [inbound, outbound] = await Promise.all([
-    (await encrypter(far.log)).secureInbound(far),
-    (await encrypter(near.log)).secureOutbound(near),
+    server.secureInbound(far),
+    client.secureOutbound(near),
   ]);
   let received = '';
   inbound.connection.addEventListener('message', ({ data }) => {

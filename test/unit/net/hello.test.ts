@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encode } from '../../../crdt/codec.ts';
 import { decodeHello, encodeHello, incompatibility } from '../../../daemon/net/hello.ts';
@@ -13,8 +13,8 @@ test('a hello frame survives encoding and decoding, even with fields from a newe
   expect(decodeHello(newer)).toEqual({ ...hello, max: 9 });
 });
 
-test('arbitrary bytes are rejected as a hello frame without throwing', () => {
-  fc.assert(
+test('arbitrary bytes are rejected as a hello frame without throwing', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (junk) => {
       expect(decodeHello(junk)).toBeNull();
     }),

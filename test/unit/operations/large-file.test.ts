@@ -1,5 +1,5 @@
 /** Tests that large files are split, parsed in a worker or rejected, so that the daemon stays responsive. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
@@ -61,9 +61,9 @@ test('writes a large file as several edits of complete services, and shows no di
   await expect(faulty).rejects.toThrow(`line ${count + 3}`);
 });
 
-test('splitting an edit preserves the order of writes, and never separates an object from its name', () => {
+test('splitting an edit preserves the order of writes, and never separates an object from its name', async () => {
   const objects = fc.array(fc.integer({ min: 1, max: 9 }), { maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(objects, fc.integer({ min: 1, max: 30 }), (sizes, size) => {
       const puts = sizes.flatMap((leaves, n): LeafPut[] => [
         ...Array.from({ length: leaves }, (_, leaf) => ({

@@ -220,7 +220,9 @@ test('a deployment is shown by its number, and says that its services are stoppe
   const line = `project deployments shop ${(await latest()).number}`;
   expect((await runLine(world, line)).output).not.toContain('project start');
   await runLine(world, 'project stop shop --yes');
-  onTestFinished(async () => void (await runLine(world, 'project start shop')));
+  onTestFinished(async () => {
+    await runLine(world, 'project start shop');
+  });
   expect(await runLine(world, line)).toMatchObject({
     exit: 0,
     output: expect.stringContaining('`trellis project start shop`'),

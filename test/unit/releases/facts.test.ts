@@ -1,5 +1,5 @@
 /** Tests that malformed status facts, and those from other releases, never crash the daemon. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readFact } from '../../../crdt/facts/topic.ts';
 import { type HostFact, hostTopic } from '../../../crdt/facts/host-fact.ts';
@@ -96,7 +96,7 @@ describe('instances', () => {
   });
 });
 
-test('never throws and returns well-formed facts for arbitrary input', () => {
+test('never throws and returns well-formed facts for arbitrary input', async () => {
   const fields = fc.oneof(
     fc.anything(),
     fc.record(
@@ -120,7 +120,7 @@ test('never throws and returns well-formed facts for arbitrary input', () => {
       )
       .map(reported),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fields, (value) => {
       readInventoryFact(readFact(inventoryTopic, value));
       readFact(storageTopic, value);

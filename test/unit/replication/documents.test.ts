@@ -262,9 +262,8 @@ describe('documents', () => {
   test('restoring from the log, with or without a snapshot, gives the same state and conflicts', () => {
     const [s1, s2] = [kit.session(host), kit.session(host)];
     const [a, b] = [new Peer([s1, s2]), new Peer([s1, s2])];
-    const fromA = a.edit(s1, [put('/image', 'x:2')]);
+    a.edit(s1, [put('/image', 'x:2')]);
     a.documents.accept([b.edit(s2, [put('/image', 'x:3')]).signed]);
-    void fromA;
     const snapshot = a.documents.snapshot(env);
     a.edit(s1, [put('/later', true)]);
     for (const saved of [snapshot, null]) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { encode } from '../../../crdt/codec.ts';
 import { unhex } from '../../../crdt/ids.ts';
@@ -81,13 +81,13 @@ describe('frames', () => {
     expect(decodeMessage(cluster, encode(value))).toEqual({ rejected: reason });
   });
 
-  test('never make the decoder throw, even if random, truncated, corrupted or endlessly nested', () => {
+  test('never make the decoder throw, even if random, truncated, corrupted or endlessly nested', async () => {
     const never = (frame: Uint8Array): void => {
       expect(typeof decodeMessage(cluster, frame)).toBe('object');
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), never), { numRuns: 500 });
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), never), { numRuns: 500 });
     const frames = messages.map((message) => encodeMessage(cluster, message));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...frames), fc.nat(), fc.nat(255), (frame, at, byte) => {
         const changed = Uint8Array.from(frame);
         changed[at % changed.length] = byte;
@@ -99,7 +99,7 @@ describe('frames', () => {
     never(new Uint8Array(1 << 20).fill(0x81));
   });
 
-  test('never make the decoder throw, whatever the types of their fields', () => {
+  test('never make the decoder throw, whatever the types of their fields', async () => {
     const type = fc.constantFrom('push', 'sum', 'det', 'want', 'part', 'swim');
     const field = fc.oneof(
       fc.anything({ withTypedArray: false, maxDepth: 3 }),
@@ -108,7 +108,7 @@ describe('frames', () => {
     );
     const keys = ['r', 'e', 'f', 'p', 'd', 'b', 'h', 'o', 'n', 'back', 'more'];
     const value = fc.dictionary(fc.constantFrom(...keys), field);
-    fc.assert(
+    await fc.assert(
       fc.property(type, value, (t, fields) => {
         let frame: Uint8Array;
         try {

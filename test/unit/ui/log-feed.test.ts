@@ -282,7 +282,9 @@ test('searches back to the first line without rendering every page, and then sea
   await feed.start();
   await eventually(() => feed.state.peek() === 'live', soon);
   let drawn = 0;
-  const ending = feed.blocks.subscribe(() => void drawn++);
+  const ending = feed.blocks.subscribe(() => {
+    drawn++;
+  });
   const looked: number[] = [];
   const { signal } = new AbortController();
   const search = { isUp: true, onPage: (rows: number) => void looked.push(rows), signal };

@@ -67,7 +67,13 @@ test('a bidirectional call has the environment in its parameters, and not in its
 
 test('follows a log in the selected environment', async () => {
   let begun = 0;
-  const hooks = { onBegin: () => void begun++, onRow: () => undefined, onGap: () => undefined };
+  const hooks = {
+    onBegin: () => {
+      begun++;
+    },
+    onRow: () => undefined,
+    onGap: () => undefined,
+  };
   const source = sourceOf({ service: 'mail', instance: null, attempt: null }, 1);
   await source.follow?.(new Map(), hooks, new AbortController().signal);
   expect(sent.get('calls')).toEqual({
@@ -94,9 +100,9 @@ test('a wrong call does not compile', () => {
     // @ts-expect-error The parameter does not exist.
     await callApi('service/logs', misspelled);
     // @ts-expect-error The answer has no such field.
-    void (await callApi('plan/show', {})).stepz;
+    expectTypeOf((await callApi('plan/show', {})).stepz);
     // @ts-expect-error The messages have no such field.
-    await callApi('cluster/live', {}, { onData: (message) => void message.marc });
+    await callApi('cluster/live', {}, { onData: (message) => expectTypeOf(message.marc) });
   }).toBeFunction();
 });
 
@@ -107,9 +113,9 @@ test('a wrong hook does not compile', () => {
     // @ts-expect-error The parameter does not exist.
     usePolled('host/ls', { hots: 'h1' }, 1_000);
     // @ts-expect-error The answer has no such field.
-    void useAnswer('plan/show', {}).answer.value?.stepz;
+    expectTypeOf(useAnswer('plan/show', {}).answer.value?.stepz);
     // @ts-expect-error The answer has no such field.
-    void usePolled('plan/show', {}, 1_000).data?.stepz;
+    expectTypeOf(usePolled('plan/show', {}, 1_000).data?.stepz);
   }).toBeFunction();
 });
 

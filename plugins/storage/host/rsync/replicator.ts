@@ -62,7 +62,10 @@ export class RsyncReplicator implements Replicator {
   }
 
   async poll(isFinal = false): Promise<void> {
-    if (isFinal) return void (await this.#look(scanAtRest));
+    if (isFinal) {
+      await this.#look(scanAtRest);
+      return;
+    }
     const { context, status } = this.#parts;
     const startedMs = context.clock.monotonicMs();
     if (startedMs < this.#scanAtMs) return;

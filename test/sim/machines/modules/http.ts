@@ -52,6 +52,7 @@ class ClientRequest extends EventEmitter {
     this.emit(
       'upgrade',
       null,
+      // @ts-expect-error Node.js accepts a pair of its own streams, but its type declarations do not.
       Duplex.from({ readable: this.#response, writable }),
       Buffer.alloc(0),
     );
