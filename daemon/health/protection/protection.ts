@@ -13,6 +13,7 @@ import { holderOf, type LeaseWorld } from '../state/lease-view.ts';
 import { leaseNameOfService, leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
 import { callHook } from '../checks.ts';
 import { leaseRefusals, serviceReasons, tieOf, tooFewHosts } from './configuration.ts';
+import { dependencyReason } from './dependencies.ts';
 import { MemoryCheck } from './memory.ts';
 import { regularServiceReason } from './regular-services.ts';
 import { hostOfLease, nameOfLease, type Found, type Scope } from './scope.ts';
@@ -174,7 +175,14 @@ function judgeOf(scope: Scope): (group: Group) => Judgment {
       ),
       ...services
         .filter(({ id }) => leaseNameOfService(id, inputs) === null)
-        .map((one) => about(one.name, regularServiceReason(scope, one) ?? memory.reasonOf(one))),
+        .map((one) =>
+          about(
+            one.name,
+            regularServiceReason(scope, one) ??
+              memory.reasonOf(one) ??
+              dependencyReason(scope, one),
+          ),
+        ),
       ...serviceReasons(scope, services),
       ...ofPlugins.flatMap(({ service, ...found }) =>
         services.some(({ name }) => name === service) ? found : [],
