@@ -54,7 +54,7 @@ async function packagedCpu(
   source: TimedSource,
 ): Promise<{ physicalCores: number; model: string } | null> {
   try {
-    const { cpu } = await import('systeminformation');
+    const { cpu } = await import('systeminformation/cpu');
     const { manufacturer, brand, physicalCores } = await inTime(source.timers, cpu(), 'cpu');
     return { physicalCores, model: `${manufacturer} ${brand}`.trim() };
   } catch (error) {

@@ -97,8 +97,7 @@ function ignoreRules(text: string): readonly Rule[] {
       .replaceAll(/^\/|\/$/g, '')
       .replaceAll(
         /\*\*\/?|\[[^[\]]+\]|\\?\W|\\\w/g,
-        (token) =>
-          wildcards[token] ?? (/^\[./.test(token) ? token : token.at(-1)!.replace(/\W/, '\\$&')),
+        (token) => wildcards[token] ?? (/^\[./.test(token) ? token : RegExp.escape(token.at(-1)!)),
       );
     return { pattern: new RegExp(`^${source}(?:/|$)`), isException };
   });
