@@ -35,7 +35,7 @@ if [ "${1-}" = --version ] && ldd "$lib/node" 2>/dev/null | grep -q 'libatomic.*
 fi
 case ${1-} in
   daemon)
-    exec "$lib/node" --max-semi-space-size=2 --heap-growing-percent=100 \
+    exec "$lib/node" --max-semi-space-size=2 --minor-gc-task-trigger=25 --heap-growing-percent=100 \
       --v8-pool-size=1 --no-parallel-scavenge --no-memory-reducer --invocation-count-for-feedback-allocation=40 \
       --invocation-count-for-maglev=3000 --invocation-count-for-turbofan=30000 "$lib/daemon.mjs" "$@"
     ;;
