@@ -30,6 +30,8 @@ import { assertExists, mayView } from './access.ts';
 import { callOf } from '../../commands/call.ts';
 import { settingPut } from '../edit-document.ts';
 import { isHome } from '../../member/self.ts';
+import { activeRollouts } from '../../health/services/rollout-progress.ts';
+import { listed } from '../../../crdt/listed.ts';
 import { isPlanStale } from '../../health/plans/waiting-steps.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
@@ -244,7 +246,12 @@ async function forceVoters(
   assertCovers(world, [...voters, ...dead], voters.length);
   const answer = { env: node.env, voters: voters.map(nameOf), dead: dead.map(nameOf) };
   const unparked = voters.flatMap((host) => unparkWarnings(world, host));
-  const plan = [...forcePlan(answer), ...unparked, ...takeoverWarnings(node, dead)];
+  const plan = [
+    ...forcePlan(answer),
+    ...resumedUpdates(node),
+    ...unparked,
+    ...takeoverWarnings(node, dead),
+  ];
   if (given.dryRun) return { ...answer, plan };
   if (given.confirm !== node.env) {
     throw new ClusterError('CONFIRMATION_NEEDED', {
@@ -332,6 +339,17 @@ function forcePlan(answer: ForceVotersAnswer): string[] {
     ...(dead === '' ? [forceRisk([])] : aboutDead),
     'wait for all leases granted by the old voters to expire',
   ];
+}
+
+/** Rollouts pause without a quorum. */
+function resumedUpdates(node: NodeApi): string[] {
+  const paused = [...activeRollouts(node).values()].filter(
+    ({ state, isHeld }) => state === 'waiting' && isHeld !== true,
+  );
+  const names = listed(paused.map(({ service }) => service));
+  return paused.length === 0
+    ? []
+    : [`continue updating ${names}, which replaces running instances`];
 }
 
 function nameOf({ name }: { readonly name: string }): string {
