@@ -181,6 +181,7 @@ export class Guard {
   async #lastWrites(): Promise<void> {
     await this.#desiredFile.settled();
     await this.#run.lastWrites();
+    await this.#durable.close();
   }
 
   #end(): void {

@@ -250,11 +250,16 @@ export class BlobPart {
   static async open(path: string, hash: Hash, store: BlobStore): Promise<BlobPart> {
     const file = await open(path, 'a+', privateFileMode);
     const part = new BlobPart(path, hash, store, file);
-    for await (const chunk of createReadStream(path, { highWaterMark: 1 << 20 })) {
-      part.#sum.update(chunk as Uint8Array);
-      part.#size += (chunk as Uint8Array).length;
+    try {
+      for await (const chunk of createReadStream(path, { highWaterMark: 1 << 20 })) {
+        part.#sum.update(chunk as Uint8Array);
+        part.#size += (chunk as Uint8Array).length;
+      }
+      return part;
+    } catch (error) {
+      await file.close();
+      throw error;
     }
-    return part;
   }
 
   get size(): number {

@@ -242,10 +242,11 @@ function isBehind(known: LinkMark | null, mark: LinkMark | null): boolean {
 }
 
 async function openLog(path: string): Promise<FileHandle> {
-  if (existsSync(path)) return open(path, 'r+');
-  const file = await open(path, 'wx+', privateFileMode);
-  await syncDirectory(join(path, '..'));
-  return file;
+  if (!existsSync(path)) {
+    closeSync(openSync(path, 'wx', privateFileMode));
+    await syncDirectory(join(path, '..'));
+  }
+  return await open(path, 'r+');
 }
 
 function cutTail(path: string, goodBytes: number): void {

@@ -13,9 +13,12 @@ async function after(fault: string): Promise<string> {
     import { connect } from 'node:net';
     surviveStrayErrors({ error: (event) => { console.log(event); setImmediate(() => console.log('goes on')); } });
     ${fault}`;
-  const done = await run(process.execPath, ['--input-type=module', '-e', script]).catch(
-    (error: { stdout: string; stderr: string; code: number }) => error,
-  );
+  const done = await run(process.execPath, [
+    '--expose-gc',
+    '--input-type=module',
+    '-e',
+    script,
+  ]).catch((error: { stdout: string; stderr: string; code: number }) => error);
   return `${done.stdout}${'code' in done ? `${done.code} ${done.stderr}` : ''}`;
 }
 
@@ -24,6 +27,10 @@ test.each([
   [
     'a promise that somebody dropped',
     "void Promise.reject(Object.assign(new Error('gone'), { code: 'ECONNRESET' }));",
+  ],
+  [
+    'a file handle that nobody closed',
+    "await (await import('node:fs/promises')).open('/dev/null').then(() => {}); setTimeout(() => { gc(); setTimeout(() => {}, 1); });",
   ],
 ])('%s does not crash the daemon', async (_, fault) => {
   expect(await after(fault)).toBe('stray-error\ngoes on\n');
