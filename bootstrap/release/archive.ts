@@ -111,7 +111,7 @@ async function fill(tar: Pack, dir: string, top: string, entries: readonly Entry
 const fixed = { mtime: new Date(0), uid: 0, gid: 0, uname: '', gname: '' };
 
 /**
- * Adds an entry and streams `file` into it. The Node runtime alone is 120 MB, which the daemon must not load into memory
+ * Adds an entry and streams `file` into it. The Node runtime alone is 150 MB, which the daemon must not load into memory
  * at once.
  */
 function addEntry(tar: Pack, header: Parameters<Pack['entry']>[0], file?: string): Promise<void> {

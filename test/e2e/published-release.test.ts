@@ -157,6 +157,8 @@ describe('the RPM package', () => {
   const pids = () => run(1, 'systemctl show --value -p MainPID trellis trellis-guard | xargs');
 
   test('starts a daemon that joins, and that `trellis upgrade` leaves to dnf', async () => {
+    expect(await run(1, 'rpm -qpR /root/trellis.rpm')).toContain('libatomic');
+    await run(1, 'apt-get install -y libatomic1');
     expect(await run(1, `${rpm} -i /root/trellis.rpm`)).toContain('trellis init');
     await run(1, 'systemctl is-enabled trellis');
     await cluster.login(0);
