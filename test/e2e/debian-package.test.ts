@@ -18,7 +18,8 @@ const long = { timeout: 400_000 };
 const slow = { timeoutMs: 200_000 };
 const olderVersion = '0.1.9';
 const commitSeconds = Date.UTC(2026, 5) / 1000;
-const apt = 'DEBIAN_FRONTEND=noninteractive apt-get -qy';
+// Test hosts cannot download the recommended packages.
+const apt = 'DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends';
 
 let dir: string;
 let bundle: Bundle;
