@@ -87,14 +87,16 @@ export async function checkAdvice(
     if (/^error [A-Z_]+/m.test(output)) throw fail(line, output);
   }
   // A host that is declared lost must be off, and changes need a working host.
-  const isFaulty = run.state
-    .members(host.env)
-    .some(
-      (one) =>
-        one.isOn && (one.isIsolated || one.isDiskFull || one.isPluginBroken || !one.hasDaemon),
-    );
-  let finding = isFaulty ? undefined : findings.find(isBad);
-  for (let round = 0; finding !== undefined && round < roundsMax; round++) {
+  const isFaulty = (): boolean =>
+    run.state
+      .members(host.env)
+      .some(
+        (one) =>
+          one.isOn && (one.isIsolated || one.isDiskFull || one.isPluginBroken || !one.hasDaemon),
+      );
+  let finding = findings.find(isBad);
+  // A host that returns during a round may be faulty too.
+  for (let round = 0; finding !== undefined && round < roundsMax && !isFaulty(); round++) {
     if (!(await follow(run, host, finding))) return;
     finding = (await outagesOn(run, host))[0];
   }
