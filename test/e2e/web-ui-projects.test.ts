@@ -178,12 +178,13 @@ test('changes variables, explains a crash, and goes back two versions', long, as
   await page.getByText('WORKERS must be a number, not many').first().waitFor({ timeout: 120_000 });
   await tab('Deployments');
   await page.getByText('The current version of shop-web failed').waitFor();
-  await page
-    .getByRole('table', { name: 'Deployments' })
-    .getByRole('row')
-    .nth(3)
-    .getByRole('button', { name: 'Roll back' })
-    .click();
+  const rows = page.getByRole('table', { name: 'Deployments' }).getByRole('row');
+  // A rollback would supersede the deployment before its failure is recorded.
+  await rows
+    .nth(1)
+    .getByText(/^(Failed|Rolled back)$/)
+    .waitFor({ timeout: 60_000 });
+  await rows.nth(3).getByRole('button', { name: 'Roll back' }).click();
   await confirm('Roll back');
   await serves(staging, 'Hello from staging');
 });
