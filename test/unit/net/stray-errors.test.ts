@@ -30,7 +30,11 @@ test.each([
   ],
   [
     'a file handle that nobody closed',
-    "await (await import('node:fs/promises')).open('/dev/null').then(() => {}); setTimeout(() => { gc(); setTimeout(() => {}, 1); });",
+    `let isReported = false;
+    process.once('uncaughtException', () => (isReported = true));
+    await (await import('node:fs/promises')).open('/dev/null').then(() => {});
+    for (const deadline = Date.now() + 3_000; !isReported && Date.now() < deadline; gc())
+      await new Promise(setImmediate);`,
   ],
 ])('%s does not crash the daemon', async (_, fault) => {
   expect(await after(fault)).toBe('stray-error\ngoes on\n');
