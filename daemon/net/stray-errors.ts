@@ -9,7 +9,7 @@ import { inspect } from 'node:util';
 import type { Log } from '../base/ports.ts';
 
 /** The error codes that are safe to ignore. Disk errors are excluded because they may mean that data was not saved. */
-const harmlessCodes: ReadonlySet<unknown> = new Set([
+const networkCodes: ReadonlySet<unknown> = new Set([
   'EAI_AGAIN',
   'ECONNABORTED',
   'ECONNREFUSED',
@@ -20,14 +20,13 @@ const harmlessCodes: ReadonlySet<unknown> = new Set([
   'ENETUNREACH',
   'ENOTFOUND',
   'EPIPE',
-  'ERR_INVALID_STATE',
   'ERR_STREAM_PREMATURE_CLOSE',
   'ETIMEDOUT',
 ]);
 
 export function surviveStrayErrors(log: Pick<Log, 'error'>): void {
   process.on('uncaughtException', (error: Error) => {
-    if (isHarmless(error)) {
+    if (isNetworkError(error) || isUnclosedFile(error)) {
       log.error('stray-error', { error: error.message, stack: error.stack });
       return;
     }
@@ -36,7 +35,16 @@ export function surviveStrayErrors(log: Pick<Log, 'error'>): void {
   });
 }
 
-function isHarmless(error: unknown): boolean {
+function isNetworkError(error: unknown): boolean {
   const code = (error as NodeJS.ErrnoException | null)?.code;
-  return harmlessCodes.has(code) || (typeof code === 'string' && code.startsWith('HPE_'));
+  return networkCodes.has(code) || (typeof code === 'string' && code.startsWith('HPE_'));
+}
+
+/** Node.js also uses this code for bugs such as writing to a closed stream, so only the message identifies the case. */
+function isUnclosedFile(error: unknown): boolean {
+  return (
+    Error.isError(error) &&
+    (error as NodeJS.ErrnoException).code === 'ERR_INVALID_STATE' &&
+    error.message.includes('closed during garbage collection')
+  );
 }

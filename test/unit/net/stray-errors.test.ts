@@ -45,3 +45,8 @@ test('a programming error crashes the daemon', async () => {
     /^1 TypeError: a bug\n/,
   );
 });
+
+test('another error with the code of an unclosed file handle crashes the daemon', async () => {
+  const fault = 'const stream = new ReadableStream(); stream.getReader(); stream.getReader();';
+  expect(await after(`setImmediate(() => { ${fault} });`)).toMatch(/^1 .*ERR_INVALID_STATE/);
+});
