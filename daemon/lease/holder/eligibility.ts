@@ -140,6 +140,8 @@ export class Eligibility {
   }
 
   onDesiredChange(before: LeaseDesired, desired: LeaseDesired): void {
+    // A handover itself changes the desired state, and its target may still be acquiring the lease.
+    if (this.#releasedBy === 'handover') return;
     if (this.#why !== '' && isChanged(before, desired)) this.endHoldOff();
   }
 

@@ -2,6 +2,7 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseDesired } from '../guard-api.ts';
 import type { CurrentCopies } from './current-copies.ts';
+import type { Eligibility } from './eligibility.ts';
 import type { ReleaseKind } from './handover-state.ts';
 import type { Epoch, LeaseName } from '../model.ts';
 import type { EventContext } from '../event-context.ts';
@@ -46,6 +47,7 @@ export interface HandoverHost {
   readonly isDaemonHere: boolean;
   readonly isGateEmpty: boolean;
   readonly copies: Pick<CurrentCopies, 'confirm' | 'isStored' | 'written'>;
+  readonly eligibility: Pick<Eligibility, 'endHoldOff'>;
   newId(): string;
   /** Returns the other candidate hosts in order of preference. */
   others(): readonly HostId[];

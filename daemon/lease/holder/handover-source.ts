@@ -291,6 +291,7 @@ export class HandoverSource {
     const awaiting = this.#awaiting;
     if (!awaiting || epoch <= awaiting.epoch) return;
     this.#awaiting = null;
+    if (host !== turn.self) this.#host.eligibility.endHoldOff();
     for (const id of awaiting.commands) {
       if (host === awaiting.to) turn.reply(id, { isOk: true, epoch, holder: host });
       else

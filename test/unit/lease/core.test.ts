@@ -712,6 +712,41 @@ describe('a handover', () => {
     world.runUntil(() => world.holder() === to, 1_000);
   });
 
+  /** Releases the lease to a target that stalls, and changes the holder's desired state as its daemon then does. */
+  function releasedToStalled(): { world: BenchWorld; from: Bench; to: Bench; id: number } {
+    const world = running({ lease: { candidates: [hostId(0), hostId(2)] } });
+    const [from, , to] = world.hosts as [Bench, Bench, Bench];
+    const id = from.command({ kind: 'switch', name: db, to: to.self, reason: 'asked' });
+    answered(world, to, 'prepare');
+    answered(world, from, 'stop');
+    answered(world, to, 'settle');
+    to.isAlive = false;
+    world.runUntil(() => world.sent.some(({ message }) => message.kind === 'release'), 1_000);
+    const candidates = [to.self, from.self];
+    from.desire({ leases: world.leases.map((one) => ({ ...one, candidates })) });
+    return { world, from, to, id };
+  }
+
+  test('waits for a target that stalls after the release, and can then be reversed at once', () => {
+    const { world, from, to, id } = releasedToStalled();
+    world.run(2_000);
+    to.isAlive = true;
+    world.runUntil(() => from.replies.has(id), 1_000);
+    expect(from.replies.get(id)).toMatchObject({ isOk: true, holder: to.self });
+    to.command({ kind: 'switch', name: db, to: from.self, reason: 'asked' });
+    answered(world, from, 'prepare');
+    answered(world, to, 'stop');
+    answered(world, from, 'settle');
+    world.runUntil(() => world.holder() === from, 500);
+  });
+
+  test('returns the lease to its holder if the target dies after the release', () => {
+    const { world, from, id } = releasedToStalled();
+    world.runUntil(() => from.replies.has(id), 5_500);
+    expect(from.replies.get(id)).toMatchObject({ isOk: false, code: 'LEASE_BUSY' });
+    expect(from.lease()).toMatchObject({ state: 'active', epoch: 2 });
+  });
+
   test('waits only briefly for a target whose daemon is down', () => {
     const world = running();
     const [from, , to] = world.hosts;
