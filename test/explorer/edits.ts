@@ -36,7 +36,7 @@ export interface Data {
   readonly name: string;
 }
 
-/** The variable that marks a version with an edit. Each has its own, so that concurrent versions merge as their other fields do. */
+/** The variable that marks a version with an edit. Each has its own, so that concurrent versions keep the edits of both. */
 export function markerOf(edit: Edit): string {
   return `EDIT_${edit.toUpperCase().replaceAll('-', '_')}`;
 }
@@ -60,6 +60,21 @@ export function volumeOf({ features }: Project, applied: readonly Edit[]): strin
   if (features.includes('writable-file') || applied.includes('removed-volume')) return null;
   if (isAdded && !applied.includes('named-volume')) return null;
   return applied.includes('renamed-volume') ? 'records' : 'data';
+}
+
+/**
+ * Corrects the edits that a container's variables name by the source of its data mount. Concurrent versions keep the
+ * variables of both, but only one of their volumes.
+ */
+export function withMount(
+  project: Project,
+  marked: readonly Edit[],
+  source: string,
+): readonly Edit[] {
+  const volume = /\/volumes\/(data|records)$/.exec(source)?.[1];
+  if (volume === undefined || volume === volumeOf(project, marked)) return marked;
+  const others = marked.filter((edit) => edit !== 'renamed-volume' && edit !== 'removed-volume');
+  return [...others, 'named-volume', ...(volume === 'records' ? ['renamed-volume' as const] : [])];
 }
 
 /** Returns null if the database has no data in the project's storage, so that nothing is promised about its writes. */

@@ -12,8 +12,8 @@ import {
   type Disk,
   type Reply,
 } from '../../explorer/cluster.ts';
-import { edits as allEdits, isEdit, markerOf, type Edit } from '../../explorer/edits.ts';
-import { image, logName, volumeImage, type Project } from '../../explorer/projects.ts';
+import { edits as allEdits, isEdit, markerOf, withMount, type Edit } from '../../explorer/edits.ts';
+import { dataPath, image, logName, volumeImage, type Project } from '../../explorer/projects.ts';
 import { rentedHost, type Extra } from '../../explorer/setup.ts';
 import type { HostAction } from '../../explorer/steps.ts';
 import { allowVolumes, contentOf } from './block/raid.ts';
@@ -188,7 +188,9 @@ export class SimulatedCluster implements Cluster {
     const log = appendWrite(machine, container.mounted, write);
     if (log === null) return null;
     const secret = container.mounted.get('/run/secrets/password')?.data.toString() ?? '';
-    const edits = allEdits.filter((one) => variableOf(container.options, markerOf(one)) === 'yes');
+    const marked = allEdits.filter((one) => variableOf(container.options, markerOf(one)) === 'yes');
+    const source = container.mounts.find(({ Destination }) => Destination === dataPath)?.Source;
+    const edits = withMount({ name, features }, marked, source ?? '');
     return {
       host,
       writes: log.split('\n'),
