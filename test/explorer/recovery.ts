@@ -71,9 +71,8 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     if (result.code === 0) ran.add(line);
     if (result.code === 0) return [];
     const output = outputOf(result);
-    // An operator who must choose between copies knows where the service ran last.
     const isChoice = output.includes('`--init-on HOST`');
-    const chosen = isChoice ? [`${line} --init-on ${state.primaries.get(client.project)}`] : [];
+    const chosen = isChoice ? [`${line} --init-on ${chooseCopy(run, client, output)}`] : [];
     const dataHost = /`--init-on (h\d+)`/.exec(output)?.[1];
     if (dataHost !== undefined) chosen.push(`${line} --init-on ${dataHost}`);
     if (output.includes('choose one with --role')) chosen.push(`${line} --role ${role}`);
@@ -135,6 +134,12 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
   }
   const findings = outputOf(await operator.run(anyHost(), 'findings'));
   throw new Violation('Recovery', `${problem}; the findings on ${anyHost()} are:\n${findings}`);
+}
+
+/** Chooses the host on which the service ran last or, if that is no longer a member, the first one that an error offers. */
+function chooseCopy({ state }: Run, { project }: Client, error: string): string {
+  const last = state.primaries.get(project) ?? '';
+  return state.host(last)?.isMember === true ? last : (/\bh\d+\b/.exec(error)?.[0] ?? last);
 }
 
 /** Completes the advice to add a pool. A mirrored volume needs two hosts, so a new one joins if only one is left. */
