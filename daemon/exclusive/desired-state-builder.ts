@@ -114,7 +114,7 @@ export class DesiredStateBuilder {
     const voters = link.status()?.voters ?? [];
     const reachable = voters.filter(({ isReachable }) => isReachable).map(({ host }) => host);
     const awaited = this.#primaryWait.refusals(outlooks, { ...known, reachable }, now);
-    const unready = this.#unready(outlooks);
+    const unready = this.#unready(outlooks, known);
     for (const [lease, text] of [...unheard, ...awaited])
       unready.set(lease, { code: 'copy', text });
     const input: LeaseDesiredInput = {
@@ -150,7 +150,10 @@ export class DesiredStateBuilder {
    * Returns the leases that this host should not acquire yet, because their containers cannot start or because a better
    * host gets the first start.
    */
-  #unready(outlooks: readonly LeaseEvaluation[]): Map<LeaseName, Reason> {
+  #unready(
+    outlooks: readonly LeaseEvaluation[],
+    { storageEpochs }: LeaseDesiredInput,
+  ): Map<LeaseName, Reason> {
     const { member, workload } = this.#parts;
     const unready = new Map<LeaseName, Reason>();
     for (const [lease, text] of this.#deferredToOthers(outlooks))
@@ -160,6 +163,9 @@ export class DesiredStateBuilder {
       const isUsed = subject.services.some(({ isEnabled }) => isEnabled);
       if (!isCandidate || !(isUsed || subject.storage?.driver === 'iscsi')) continue;
       const why = workload.unpreparedReason(subject.lease);
+      // The host with the earlier container may have no current copy, and stops it only once the lease has a holder.
+      const hasData = storageEpochs.has(subject.storage?.id ?? '');
+      if (why?.code === 'held-back' && hasData) continue;
       if (why !== null && (isUsed || why.code === 'storage')) unready.set(subject.lease, why);
     }
     return unready;

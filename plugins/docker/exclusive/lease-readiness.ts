@@ -105,13 +105,14 @@ export function unpreparedReason(
       seen.isRunning && !(label.lease in seen.labels) && instance.replacement?.mayBegin === false;
     if (!isThere && !awaitsStep)
       return { code: 'preparing', text: `${instance.containerName} is being recreated` };
-    const { heldBackBy } = instance.exclusive ?? {};
-    if (heldBackBy !== undefined)
+  }
+  // This reason comes last, because it does not always keep a host from acquiring the lease.
+  for (const { isEnabled, service, exclusive } of wanted)
+    if (isEnabled && exclusive?.heldBackBy !== undefined)
       return {
         code: 'held-back',
-        text: `${instance.service} may still be running on ${heldBackBy} with an older configuration that does not use this lease`,
+        text: `${service} may still be running on ${exclusive.heldBackBy} with an older configuration that does not use this lease`,
       };
-  }
   return null;
 }
 
