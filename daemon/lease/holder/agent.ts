@@ -239,7 +239,7 @@ export class LeaseAgent {
     // If another host has held the lease since, this voter only missed the end of the park, and refuses that host.
     const mayReclaim = lease.desired?.isReplicated === true && !lease.hints.isPast(message.epoch);
     if (mayReclaim && turn.authorityMs < this.#reclaimUntilMs) return;
-    lease.proposer.disown(from, electorate, session, message.epoch, turn);
+    lease.proposer.disown(from, electorate.ref, session, message.epoch, turn);
   }
 
   onExpired(message: Expired, turn: EventContext): void {

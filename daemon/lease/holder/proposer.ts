@@ -34,7 +34,7 @@ import type { Failure, Outcome, Purpose } from './outcome.ts';
 import { sendAttempt, sendRelease } from './requests.ts';
 import { Tenure } from './tenure.ts';
 import { isSame } from '../voter/voter-lease.ts';
-import type { Accepted, PromiseReply, Reject } from '../wire/messages.ts';
+import type { Accepted, ConfigRef, PromiseReply, Reject } from '../wire/messages.ts';
 import { majorityOf } from '../model.ts';
 import type { Ballot, Ballots, Epoch, LeaseName, Owner } from '../model.ts';
 import { authorityWithin, type Profile } from '../profiles.ts';
@@ -124,20 +124,14 @@ export class Proposer {
   }
 
   /**
-   * Tells one voter to drop a lease reservation that this host made before it lost its state, without requesting the
-   * lease.
+   * Tells one voter to drop the park that it has reported with this epoch, without requesting the lease. Call only if
+   * the park is this host's and its workload is gone, or if this host holds the lease.
    */
-  disown(
-    to: HostId,
-    electorate: Electorate,
-    session: string,
-    epoch: Epoch,
-    turn: EventContext,
-  ): void {
+  disown(to: HostId, config: ConfigRef, session: string, epoch: Epoch, turn: EventContext): void {
     const ballot = { counter: ++this.#ballots.last, host: turn.self, session };
     turn.send(to, {
       kind: 'accept',
-      ...electorate.ref,
+      ...config,
       name: this.name,
       ballot,
       purpose: 'unpark',
@@ -333,11 +327,16 @@ export class Proposer {
     this.#saw(message.promisedCounter, message.maxEpoch);
     const { tenure } = this;
     const attempt = this.#match(message);
+    const { env, generation, n, ballot } = message;
+    const isGranted =
+      ballot.session === tenure.ballot?.session && ballot.counter === tenure.ballot.counter;
+    // The voter stored that park before now, when this host holds the lease, so it has only missed the park's end.
+    if (message.why === 'parked' && (attempt !== null || isGranted) && tenure.isHeld(turn))
+      this.disown(from, { env, generation, n }, ballot.session, message.maxEpoch, turn);
     if (!attempt) {
       // This rejection arrived after a majority had already granted the request. If the voter has seen a higher epoch,
       // raise ours so that it accepts the next renewal.
-      const isOurs = tenure.ballot !== null && message.ballot.session === tenure.ballot.session;
-      if (message.why === 'epoch' && isOurs && message.ballot.counter === tenure.ballot?.counter)
+      if (message.why === 'epoch' && isGranted)
         tenure.serveEpoch = Math.max(tenure.serveEpoch, message.maxEpoch + 1);
       return null;
     }

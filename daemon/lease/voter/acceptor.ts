@@ -16,7 +16,7 @@
  *   renewal.
  * - A parked lease is a durable grant that never expires. Only the same host or a forced takeover can end it. When that
  *   host returns, the voters that store the grant tell the others, so that the host can reclaim the lease even if it is
- *   no longer eligible and some voters never saw the grant.
+ *   no longer eligible and some voters never saw the grant. A later holder informs a voter that has missed the end.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { AcceptorResponses } from './acceptor-responses.ts';
@@ -356,7 +356,7 @@ export class Acceptor {
     )
       return 'ballot';
     if (lease.parked) {
-      if (lease.parked.owner.host !== from) {
+      if (lease.parked.owner.host !== from && message.exclusionMs > 0) {
         if (!message.isForced) {
           this.#watchers.hintPark(lease, turn);
           return 'parked';
@@ -391,7 +391,7 @@ export class Acceptor {
 
 /**
  * Whether the request makes a voter drop its record that the lease is parked (never expires). A renewal does, because
- * the lease has a deadline again. So do a forced takeover and a request from the holder to give the lease up. An
+ * the lease has a deadline again. So do a forced takeover and a request to drop the park without a new grant. An
  * `unpark` or `acquire` request from the holder does not, because it may fail while the workload keeps running without
  * a deadline.
  */

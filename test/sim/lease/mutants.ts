@@ -606,6 +606,14 @@ export const mutants: readonly Mutant[] = [
     hunt: { script: 'unparkAmongStrangers' },
   },
   {
+    name: 'ended-park-stays',
+    breaks: 'a later holder clears a park whose end a voter has missed',
+    file: 'daemon/lease/holder/proposer.ts',
+    edits: [{ find: "message.why === 'parked' && (attempt", replace: 'false && (attempt' }],
+    falls: ['L1'],
+    hunt: { script: 'missedUnpark' },
+  },
+  {
     name: 'one-force-remembered',
     breaks: '2.12 force: survivors keep what they granted',
     file: chainVoter,

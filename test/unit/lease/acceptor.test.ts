@@ -469,8 +469,20 @@ describe('a parked lease', () => {
     );
     expect(sent).toMatchObject([{ kind: 'learn', state: 'parked', epoch: 2 }, { kind: 'promise' }]);
     const disown = { purpose: 'unpark', exclusionMs: 0 } as const;
-    expect(voter.accept(ballotOf(b, 's2', 9), 2, disown)).toMatchObject({ why: 'parked' });
     expect(voter.accept(ballotOf(a, 's9', 9), 2, disown).kind).toBe('accepted');
     expect(voter.prepare(ballotOf(b, 's2', 10))).toMatchObject({ isOpen: true, live: null });
+  });
+
+  test('is dropped when a later holder names its epoch, but not by a renewal or an older request', () => {
+    const voter = parked();
+    voter.nowMs += 10_000;
+    const renewal = voter.accept(ballotOf(b, 's2', 9), 9, { purpose: 'renew' });
+    expect(renewal).toMatchObject({ why: 'parked', maxEpoch: 2 });
+    const disown = { purpose: 'unpark', exclusionMs: 0 } as const;
+    expect(voter.accept(ballotOf(b, 's2', 10), 1, disown)).toMatchObject({ why: 'epoch' });
+    expect(voter.hasPark()).toBe(true);
+    expect(voter.accept(ballotOf(b, 's2', 11), 2, disown).kind).toBe('accepted');
+    voter.reboot();
+    expect(voter.hasPark()).toBe(false);
   });
 });

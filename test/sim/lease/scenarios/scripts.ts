@@ -564,6 +564,27 @@ function unparkAmongStrangers(): void {
 }
 
 /**
+ * A voter misses the end of a park and never hears from that host again. It must still vote for the next holder, which
+ * needs it once that host is gone.
+ */
+function missedUnpark(): void {
+  const world = createWorld();
+  untilRunsOn(world, 0);
+  park(world, 0);
+  world.run({ forMs: 2_000 });
+  world.network.rule = (from, to) => (from === 2 || to === 2 ? 'drop' : 'pass');
+  world.command(0, { kind: 'unpark', name: null });
+  world.run({ forMs: 3_000 });
+  world.command(0, { kind: 'switch', name, to: hostIdOf(1), reason: 'asked' });
+  untilRunsOn(world, 1);
+  world.network.rule = (from, to) => (from !== to && from !== 1 && to !== 1 ? 'drop' : 'pass');
+  world.run({ forMs: 5_000 });
+  world.cutPower(0);
+  world.run({ forMs: 10_000 });
+  assertInvariant(world.runningOn(name) === 1, 'L1', 'the voter refuses the next holder');
+}
+
+/**
  * One of three voters loses the middle of its log and stops voting. The holder continues, and the voter is restored by
  * removing it and adding it again.
  */
@@ -1076,6 +1097,7 @@ export const scripts: Readonly<Record<string, () => void>> = {
   allStoppedForHours,
   unparkInVain,
   unparkAmongStrangers,
+  missedUnpark,
   damagedLog,
   parkOfNothing,
   removedWhileParked,
