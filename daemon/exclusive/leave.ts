@@ -96,7 +96,10 @@ export function isParkedByOperator({ state, isForMoment }: LeaseStatus): boolean
   return state === 'parked' && isForMoment !== true;
 }
 
-function heldBy({ link, keepsParked }: Pick<YieldOptions, 'link' | 'keepsParked'>): LeaseName[] {
+export function heldBy({
+  link,
+  keepsParked,
+}: Pick<YieldOptions, 'link' | 'keepsParked'>): LeaseName[] {
   return (link.status()?.leases ?? [])
     .filter((lease) => isHeld(lease) && !(keepsParked === true && isParkedByOperator(lease)))
     .map(({ name }) => name);

@@ -32,7 +32,7 @@ import type { Api } from '../api/create-api.ts';
 import { localAddresses, reachableAt } from '../net/local-addresses.ts';
 import { addressPort } from '../net/format-address.ts';
 import type { MachineControl } from '../member/machine-control.ts';
-import { exitGuard } from '../exclusive/leave.ts';
+import { exitGuard, heldBy } from '../exclusive/leave.ts';
 import { blobAccess } from '../member/blob-access.ts';
 import { originCheck } from '../trust/call-origin.ts';
 import type { DoctorAnswer } from '../answers/doctor.ts';
@@ -229,7 +229,7 @@ export class MemberLifecycle {
     if (!isForced) refuseToLeave(node, before);
     // A standby may have failed since the first check.
     const checkAgain = async (): Promise<readonly SoleCopy[]> => {
-      const after = await soleCopiesAfterHandover(sources, before);
+      const after = await soleCopiesAfterHandover(sources, before, () => heldBy(this.leases));
       if (!isForced) refuseToLeave(node, after);
       return after;
     };

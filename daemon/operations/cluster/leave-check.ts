@@ -29,11 +29,13 @@ export async function ownSoleCopies(
 export async function soleCopiesAfterHandover(
   sources: CopySources & { readonly clock: Clock },
   expected: readonly SoleCopy[],
+  heldLeases: () => readonly string[],
 ): Promise<readonly SoleCopy[]> {
   const { clock } = sources;
   const dueMs = clock.monotonicMs() + settleMsMax;
   for (;;) {
-    const copies = await ownSoleCopies(sources, { willHandOver: false });
+    const keptLeases = heldLeases();
+    const copies = await ownSoleCopies({ ...sources, keptLeases }, { willHandOver: false });
     const isExpected = copies.every(({ what }) => expected.some((one) => one.what === what));
     if (isExpected || clock.monotonicMs() >= dueMs) return copies;
     await new Timers(clock).pause(pollMs);

@@ -36,6 +36,8 @@ export interface CopySurvey {
   readonly wallMs: number;
   /** Whether the host's running services will be handed over, with a final transfer, before it goes away. */
   readonly willHandOver: boolean;
+  /** The leases that the host has tried in vain to give up. Their services may start again at any moment. */
+  readonly keptLeases: readonly string[];
   /** Returns the status of the host that goes away. */
   own<Fact>(topic: Topic<Fact>): Promise<OwnStatus<Fact>>;
   /** Asks the other hosts now. Those that do not respond, or that are leaving too, are left out. */
@@ -46,6 +48,7 @@ export interface CopySources {
   readonly node: NodeApi;
   readonly askFact: AskFact;
   readonly clock: { wallMs(): number };
+  readonly keptLeases?: readonly string[];
 }
 
 export function copySources(context: OperationContext): CopySources {
@@ -53,11 +56,12 @@ export function copySources(context: OperationContext): CopySources {
 }
 
 export function surveyOf(sources: CopySources, host: HostView, willHandOver: boolean): CopySurvey {
-  const { node, askFact, clock } = sources;
+  const { node, askFact, clock, keptLeases = [] } = sources;
   return {
     node,
     wallMs: clock.wallMs(),
     willHandOver,
+    keptLeases,
     own: async (topic) => {
       const reply = await askFact(host, topic);
       const last = node.fact(topic, host.node);

@@ -219,7 +219,8 @@ function isReplicated({ id }: Storage, row: StorageFactRow, evidence: Evidence):
   if (row.state !== 'active') return complete.length > 0;
   // A host that is online but no longer reports its storage may have written since its last report.
   if (ageMs !== null && evidence.host.liveness === 'alive') return false;
-  const isWritten = running.has(storageLease(survey.node.env, id));
+  const lease = storageLease(survey.node.env, id);
+  const isWritten = running.has(lease) || survey.keptLeases.includes(lease);
   // A running service has writes that no version includes yet. Only a handover transfers those.
   // Its host may be unreachable only because the daemon is down.
   if (isWritten)
