@@ -163,7 +163,8 @@ export class DesiredStateBuilder {
       const isUsed = subject.services.some(({ isEnabled }) => isEnabled);
       if (!isCandidate || !(isUsed || subject.storage?.driver === 'iscsi')) continue;
       const why = workload.unpreparedReason(subject.lease);
-      // The host with the earlier container may have no current copy, and stops it only once the lease has a holder.
+      // A container that predates the lease is stopped only once the lease has a holder. Its own host may lack a
+      // current copy of the storage, so other hosts must not wait for it before they acquire the lease.
       const hasData = storageEpochs.has(subject.storage?.id ?? '');
       if (why?.code === 'held-back' && hasData) continue;
       if (why !== null && (isUsed || why.code === 'storage')) unready.set(subject.lease, why);

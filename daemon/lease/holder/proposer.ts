@@ -330,7 +330,7 @@ export class Proposer {
     const { env, generation, n, ballot } = message;
     const isGranted =
       ballot.session === tenure.ballot?.session && ballot.counter === tenure.ballot.counter;
-    // The voter stored that park before now, when this host holds the lease, so it has only missed the park's end.
+    // This host holds the lease now, so the park that the voter reports has ended without its knowledge.
     if (message.why === 'parked' && (attempt !== null || isGranted) && tenure.isHeld(turn))
       this.disown(from, { env, generation, n }, ballot.session, message.maxEpoch, turn);
     if (!attempt) {
