@@ -40,6 +40,18 @@ export function exclusiveErrors(
   );
 }
 
+/**
+ * Whether a service of a Compose project mounts parts of the project's storage without following it. That happens if
+ * one deployment spreads the service while a concurrent one gives it a volume.
+ */
+export function hasDetachedMounts(
+  { follows, mounts, keeps, source }: Service,
+  storage: ReadonlyMap<string, Storage>,
+): boolean {
+  if (follows !== undefined || storage.get(source)?.source !== source) return false;
+  return Object.keys({ ...mounts, ...keeps }).length > 0;
+}
+
 function serviceErrors(service: Service, followed: Storage | undefined): ExclusiveError[] {
   const { follows, placement } = service;
   const faults: ExclusiveError[] = [];

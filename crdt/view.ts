@@ -13,7 +13,7 @@ import { cyclesOf } from './cycles.ts';
 import type { ObjectId } from './ids.ts';
 import type { LeafOwner, LeafSource } from './document/leaf-source.ts';
 import { hasHostPreference } from './kinds/placement.ts';
-import { exclusiveErrors } from './exclusive-errors.ts';
+import { exclusiveErrors, hasDetachedMounts } from './exclusive-errors.ts';
 import { objectKinds, objectsOf, tableOf } from './kinds/kinds.ts';
 import type { ConfigObject, ObjectKind, ObjectMaps } from './kinds/kinds.ts';
 import { isProblem, objectFromLeaves } from './kinds/object.ts';
@@ -290,7 +290,8 @@ function shapeOfService(service: Service): string {
   const isPlain = isExclusive === undefined && follows === undefined && lease === undefined;
   const held =
     isPlain && !hasHostPreference(placement) ? null : [isExclusive, follows, lease, count];
-  const shape = [name, ports, dependsOn, refs, place, publish];
+  const volumes = follows === undefined ? [service.source, service.mounts, service.keeps] : null;
+  const shape = [name, ports, dependsOn, refs, place, publish, volumes];
   const own = hasCheckedSettings(service) ? [...shape, settingsOf(service), service.health] : shape;
   return JSON.stringify(held === null ? own : [...own, held, role, placement]);
 }
@@ -381,6 +382,11 @@ function checkExclusive({ services, storage }: ObjectMaps, problems: Problem[]):
   for (const { object, words } of exclusiveErrors(concerned, storage)) {
     const found = object.kind === 'service' ? services : storage;
     problems.push(combined(found.get(object.name), `${object.kind} ${object.name}: ${words}`));
+  }
+  for (const service of services.values()) {
+    if (!hasDetachedMounts(service, storage)) continue;
+    const detail = `service ${service.name} has volumes in storage ${service.source}, but does not follow it`;
+    problems.push(combined(service, detail));
   }
 }
 

@@ -1,6 +1,7 @@
 /** Builds the part of a plan's inputs that operators control. */
 import { compareText } from '../../crdt/codec.ts';
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
+import { hasDetachedMounts } from '../../crdt/exclusive-errors.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { decidedOf, type DecidedInputs } from '../../crdt/decided.ts';
 import { signOnSecretPrefix } from '../../crdt/files/secrets.ts';
@@ -153,8 +154,9 @@ function leasesToPlan(
     if (unreadable.has(one.id) && !storage.has(one.name)) storage.set(one.name, one);
   const previous = new Map((committed?.services ?? []).map((one) => [one.id, one]));
   const kept = services.flatMap((service): readonly Service[] => {
-    if (hasItsStorage(service, storage)) return [service];
     const was = previous.get(service.id);
+    const losesVolumes = was !== undefined && hasDetachedMounts(service, storage);
+    if (hasItsStorage(service, storage) && !losesVolumes) return [service];
     if (was === undefined || !hasItsStorage(was, before)) return [];
     const followed = was.follows === undefined ? undefined : before.get(was.follows);
     // Use the storage from the committed plan too. Any storage that now has the same name belongs to a different role,
