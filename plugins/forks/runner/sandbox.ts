@@ -129,7 +129,7 @@ export class Sandbox {
     const { clusterId, hostId: self } = identityOf(this.#fork);
     const empty = emptyView({ clusterId, self, env: node.env, advertise: ownFact.advertise() });
     try {
-      if (this.#wanted === null) return;
+      if (this.#wanted === null || node.exclusion() !== null) return;
       const view = { ...empty, hostName: selfHost(node).name, instances: this.#wanted };
       this.failures = (await this.#docker.reconcile(view, this.#timers.stopped)).failures;
     } finally {
