@@ -6,6 +6,14 @@
  */
 const healthScoreMax = 8;
 
+/**
+ * Whether a stall of this node took so much of a timeout that the other member must get more time. After a shorter
+ * stall it must not: an overloaded node, whose timers are always a little late, would never notice a failure.
+ */
+export function isLongStall(lateMs: number, timeoutMs: number): boolean {
+  return lateMs >= timeoutMs / 4;
+}
+
 export class LocalHealth {
   #score = 0;
 

@@ -6,7 +6,7 @@ import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
 import type { Config } from '../base/config.ts';
 import type { Log, Random } from '../base/ports.ts';
-import type { LocalHealth } from './health.ts';
+import { isLongStall, type LocalHealth } from './health.ts';
 import { isLive, neverHeard, newMember, type Member } from './member.ts';
 import type { Rumor } from './messages.ts';
 import { RumorQueue } from './rumors.ts';
@@ -203,16 +203,19 @@ export class LivenessTable {
 
   /**
    * Extends all suspicion timeouts after this node was starved of CPU for `lateMs`, with extra time to read the
-   * messages that arrived meanwhile.
+   * messages that arrived meanwhile. Short stalls add that time only once per suspicion.
    */
   extendSuspicions(lateMs: number, nowMs: number): void {
     for (const member of this.#suspects) {
-      if (member.suspicion === null) continue;
-      const sinceMs = Math.max(
-        member.suspicion.sinceMs + lateMs,
-        nowMs - member.suspicion.minMs / 2,
-      );
-      member.suspicion = { ...member.suspicion, sinceMs };
+      const { suspicion } = member;
+      if (suspicion === null) continue;
+      const sinceMs = suspicion.sinceMs + lateMs;
+      const laterMs = nowMs - suspicion.minMs / 2;
+      const mayAddTime = suspicion.hadExtraTime !== true || isLongStall(lateMs, suspicion.maxMs);
+      member.suspicion =
+        mayAddTime && laterMs > sinceMs
+          ? { ...suspicion, sinceMs: laterMs, hadExtraTime: true }
+          : { ...suspicion, sinceMs };
     }
   }
 

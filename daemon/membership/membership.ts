@@ -294,8 +294,8 @@ export class Membership {
     const { probeIntervalMs, probeTimeoutMs } = this.#options.config;
     if (lateMs < probeTimeoutMs) return;
     this.#options.log.info('membership.starved', { lateMs: Math.round(lateMs) });
+    this.#prober.discardAfterStall(lateMs);
     this.#health.worsen(Math.min(starvedHealthMax, 1 + Math.floor(lateMs / probeIntervalMs)));
-    this.#prober.clear();
     this.#table.extendSuspicions(lateMs, nowMs);
     this.#roundDueMs = Math.max(this.#roundDueMs, nowMs);
     this.#gossipDueMs = Math.max(this.#gossipDueMs, nowMs);

@@ -7,7 +7,7 @@
  */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Config } from '../base/config.ts';
-import type { LocalHealth } from './health.ts';
+import { isLongStall, type LocalHealth } from './health.ts';
 import { RoundTrips } from './round-trips.ts';
 
 export type ProbeMessage =
@@ -115,9 +115,14 @@ export class Prober {
     this.roundTrips.forget(target);
   }
 
-  /** Discards all probes in flight. Their results are meaningless after this node has been starved of CPU. */
   clear(): void {
     this.#probes.clear();
+    this.#relays.clear();
+  }
+
+  /** Discards the probes whose results are meaningless because this node was starved of CPU for `lateMs`. */
+  discardAfterStall(lateMs: number): void {
+    if (isLongStall(lateMs, this.#timeoutMs())) this.#probes.clear();
     this.#relays.clear();
   }
 

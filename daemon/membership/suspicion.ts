@@ -7,6 +7,8 @@ import type { NodeId } from '../../crdt/ids.ts';
 export interface Suspicion {
   /** When the suspicion started. This is moved forward if the local node is starved of CPU. */
   readonly sinceMs: number;
+  /** Whether such a stall has added more time than it took. */
+  readonly hadExtraTime?: true;
   /** The node that first reported the suspicion. It does not count as a confirmation. */
   readonly accuser: NodeId;
   readonly confirmedBy: ReadonlySet<NodeId>;

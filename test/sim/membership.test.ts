@@ -158,6 +158,18 @@ describe('failure detector', () => {
     expect(world.changesTo('dead').filter((change) => change.node !== world.ids[1])).toEqual([]);
   });
 
+  test('notices failures on a node that stalls briefly all the time', () => {
+    for (const seed of seeds(5)) {
+      const world = settled(seed, 5);
+      for (const node of [1, 2, 3, 4]) world.pause(node, { forMs: 600_000 });
+      for (let i = 0; i < 60; i++) {
+        world.pause(0, { forMs: 800 });
+        world.run({ forMs: 1_500 });
+      }
+      expect([1, 2, 3, 4].map((node) => world.status(0, node))).toEqual(Array(4).fill('dead'));
+    }
+  });
+
   test('declares no live node dead in 20 node-hours with 10% packet loss', () => {
     for (const nodeCount of [2, 3, 5]) {
       const world = settled(nodeCount, nodeCount, { loss: 0.1, jitterMs: 20 });
