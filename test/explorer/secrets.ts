@@ -24,8 +24,9 @@ export class Secret {
   record(line: string, input: string, isCertain: boolean): void {
     const [current, previous] = [this.#current, this.#previous];
     for (const value of current) this.#past.add(value);
-    // A version of a project includes its secrets, and the explorer does not track which version is restored.
-    if (line.startsWith(`project rollback ${this.#project} `) && !line.includes('--keep-secrets')) {
+    // A version of a project or service includes its secrets, and the explorer does not track which one is restored.
+    const rollbacks = [`project rollback ${this.#project} `, `service rollback ${this.#project}-`];
+    if (rollbacks.some((start) => line.startsWith(start)) && !line.includes('--keep-secrets')) {
       this.#current = this.#previous = [...this.#past];
       return;
     }

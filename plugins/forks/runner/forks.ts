@@ -100,6 +100,8 @@ export class Forks {
 
   /** Continues the forks that have survived a restart of the daemon, and ends those that a command was waiting for. */
   start(): void {
+    // Other hosts may have missed the removal of the last fork.
+    this.#hasPublished = existsSync(this.#file.path);
     for (const record of this.#file.now.forks) {
       const fork = this.#track(record);
       const isKept = record.wanted !== null && ['manual', 'preview'].includes(record.purpose);
