@@ -10,11 +10,13 @@ import { hex } from '../../../crdt/ids.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
+import { isSameValue } from '../../../crdt/same-value.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import { formatBytes } from '../../base/sizes.ts';
 import { systemCrypto } from '../../base/crypto.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
+import { withContainerSettingsOf } from '../../plan/rollout/revisions.ts';
 import { callOf } from '../../commands/call.ts';
 import { earlierCopies, storageReports } from '../data/earlier-copies.ts';
 import { withFiles } from '../data/inspect-path.ts';
@@ -56,15 +58,58 @@ export async function dataChangesOf(
   context: OperationContext,
   puts: readonly LeafPut[],
 ): Promise<readonly DataChange[]> {
+  if (ownPreviews.test(context.editing?.call ?? '')) return [];
   const node = nodeOf(context);
   const now = viewAfter(node, puts);
   const projects = [...now.storage.values()].filter(({ name }) => isProject(now, name));
   const was = viewWithRemoved(node, projects);
+  const saved = await changesBetween(context, was, now, [...was.services.values()]);
+  const { view, services } = rolledBackVersions(node, was, now);
+  const running = await changesBetween(context, view, now, services);
+  return [...saved, ...running.filter(({ key }) => saved.every((one) => one.key !== key))];
+}
+
+/**
+ * After an automatic rollback, a service uses the data of its previous version, which the configuration does not show.
+ * Returns that version of each such service that the edit deploys again, and the configuration with those versions.
+ */
+function rolledBackVersions(
+  node: NodeApi,
+  was: EnvView,
+  now: EnvView,
+): { readonly view: EnvView; readonly services: readonly Service[] } {
+  const rollbacks = node.committedPlan()?.inputs.changes?.filter(({ isBack }) => isBack) ?? [];
+  const found = rollbacks.flatMap(({ former, formerImage }) => {
+    const [saved, next] = [was.services.get(former.name), now.services.get(former.name)];
+    if (saved === undefined) return [];
+    const isLeftAlone =
+      next !== undefined &&
+      imageOf(was, saved) === imageOf(now, next) &&
+      isSameValue(saved.update, next.update) &&
+      isSameValue(saved, withContainerSettingsOf(next, saved));
+    return isLeftAlone ? [] : { service: withContainerSettingsOf(former, saved), formerImage };
+  });
+  if (found.length === 0) return { view: was, services: [] };
+  const [services, images] = [new Map(was.services), new Map(was.images)];
+  for (const { service, formerImage } of found) {
+    services.set(service.name, service);
+    if (formerImage !== null) images.set(service.image, formerImage);
+  }
+  return { view: { ...was, services, images }, services: found.map(({ service }) => service) };
+}
+
+async function changesBetween(
+  context: OperationContext,
+  was: EnvView,
+  now: EnvView,
+  services: readonly Service[],
+): Promise<readonly DataChange[]> {
+  const node = nodeOf(context);
   const sources = new Set([...now.services.values()].map(({ source }) => source));
-  const names = [...was.services.values()]
+  const names = services
     .filter((one) => sources.has(one.source) && isChanged(was, now, one.name))
     .map(({ name }) => name);
-  if (names.length === 0 || ownPreviews.test(context.editing?.call ?? '')) return [];
+  if (names.length === 0) return [];
   const [before, after] = await sidesOf(context, was, now, names);
   const restored = context.editing?.deploying.details.data?.project;
   const stored = differences(before, after, names).map(async (one, index) => {
