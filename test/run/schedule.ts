@@ -13,7 +13,9 @@ export const retriesMax = 10;
 function canRunTogether(jobs: readonly Job[]): boolean {
   if (jobs.some(({ load }) => load === 'guests')) return jobs.length === 1;
   const heavy = jobs.filter(({ load }) => load === 'heavy');
-  return jobs.length <= jobsMax && heavy.length <= heavyJobsMax;
+  // Conformance tests mostly wait, so they leave room for another job unless a cluster needs it.
+  const hasRoom = heavy.length === 0 && jobs.some(({ projects }) => projects[0] === 'conformance');
+  return jobs.length <= jobsMax + Number(hasRoom) && heavy.length <= heavyJobsMax;
 }
 
 /** Runs all jobs. Whenever one ends, it starts the first waiting jobs that fit. */

@@ -48,12 +48,12 @@ test('says that it skips the comparison if the script is missing', () => {
   expect(ci('true', good).lines).toContain('skipped ../shared/checks/released.sh: not found');
 });
 
-test('compares with the releases while `npm test` runs, and prints the result afterward', () => {
+test('compares with the releases while the tests run, and prints the result afterward', () => {
   const pipe = path.join(dir, 'pipe');
   spawnSync('mkfifo', [pipe]);
   write('shared/checks/released.sh', `echo '0 breaks'; timeout 20 cat ${pipe}`);
-  const { lines } = ci('true', `timeout 20 sh -c ': >${pipe}' && echo '7 passed, 0 failed'`);
-  expect(lines.slice(0, 2)).toEqual(['7 passed, 0 failed', '0 breaks']);
+  const { lines } = ci('true', good, `timeout 20 sh -c ': >${pipe}' && echo '10 passed, 0 failed'`);
+  expect(lines.slice(2, 4)).toEqual(['10 passed, 0 failed', '0 breaks']);
   expect(lines.at(-1)).toBe('19 passed, 0 failed');
 });
 

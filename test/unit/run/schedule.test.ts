@@ -40,6 +40,14 @@ describe('the scheduler', () => {
     expect(seen.slice(2)).toEqual(['e2e/a page/b unit/d', 'page/b unit/d e2e/c']);
   });
 
+  test('runs a fourth job beside conformance tests, but not beside a cluster', async () => {
+    const others = ['conformance/b', 'conformance/c', 'unit/d'];
+    expect((await overlaps('conformance/a', ...others))[3]).toBe(
+      `conformance/a ${others.join(' ')}`,
+    );
+    expect((await overlaps('e2e/a', ...others))[3]).toBe(others.join(' '));
+  });
+
   test('runs emulated machines alone', async () => {
     const seen = await overlaps('e2e/a.guest.test.ts', 'unit/b', 'e2e/c.guest.test.ts');
     expect(seen).toEqual(['e2e/a.guest.test.ts', 'unit/b', 'e2e/c.guest.test.ts']);
