@@ -3,6 +3,7 @@ import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { NewToken } from '../../plugins/tokens/commands.ts';
 import { eventually } from '../await.ts';
+import { testSize } from '../run/test-size.ts';
 import { browserOn, openPage } from '../testbed/browser.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { limitedCommands } from '../testbed/expected-access.ts';
@@ -394,7 +395,9 @@ files: { blog.ini: { content: ${mark} } }' >/root/files.yaml; trellis apply -f /
       page.getByRole('alert').filter({ hasText: /\w/ }),
       page.getByRole('button', { name: /^Apply \d/ }),
     ];
-    for (const sample of samples) {
+    // The daemon decides, and the test with a token has every sample.
+    const step = testSize({ quick: 6, full: 1 });
+    for (const sample of samples.filter((_, index) => index % step === 0)) {
       // A desired-state file belongs to the project that it is named after.
       await page
         .locator('input[type=file]')

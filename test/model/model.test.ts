@@ -1,11 +1,16 @@
 import { expect, test } from 'vitest';
+import { testSize } from '../run/test-size.ts';
 import { modelRuns } from './runs.ts';
 import { searchModel } from './spin.ts';
 
 /** Time limit for Spin, the compiler and the search together, on a busy machine. */
 const limitMs = 240_000;
 
+/** The mutants test the models, not the protocol, so only the full run has them. */
+const hasMutants = testSize({ quick: false, full: true });
+
 for (const run of modelRuns.filter(({ isQuick }) => isQuick)) {
+  if (run.expects === 'caught' && !hasMutants) continue;
   test(`${run.model}: ${run.variant} (${run.expects})`, { timeout: limitMs }, async () => {
     const result = await searchModel(run, limitMs);
     expect(result.violation === null).toBe(run.expects === 'safe');

@@ -39,6 +39,7 @@ export const rules: readonly (readonly [Level, readonly string[]])[] = [
     'full',
     [
       'conformance/{compose,notifications,providers}/**',
+      'conformance/docker/replacement',
       'conformance/firewall/{closed,outgoing,packets}',
       'property/{conflicts,file-templates,plan/capacity,promotion,template-cost}',
       'sim/{large-cluster,membership,notifications,system-updates}',
