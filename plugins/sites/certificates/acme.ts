@@ -9,6 +9,9 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { Agent } from 'node:https';
 import { getCACertificates } from 'node:tls';
+// `acme-client` loads the X.509 library, which needs this. An override in package.json makes it use our version, because
+// two versions share one registry of algorithms, and the second one to load then cannot sign.
+import 'reflect-metadata';
 import acme from 'acme-client';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';

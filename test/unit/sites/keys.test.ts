@@ -1,4 +1,5 @@
 /** Tests uploaded certificates and which hosts receive private keys. */
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -107,4 +108,14 @@ sites: { a.test: { service: shop }, b.test: { service: shop, lb: edge, tls: off 
     [],
     [],
   ]);
+});
+
+test('signs certificates in a process that has loaded the ACME client first', () => {
+  const script = `await import('./plugins/sites/certificates/acme.ts');
+    const { createCertificateAuthority } = await import('./daemon/trust/certificates.ts');
+    const made = await createCertificateAuthority({ clusterName: 'ca', clusterId: 'c', nowWallMs: Date.now() });
+    process.stdout.write(made.keyPem);`;
+  const options = { cwd: join(import.meta.dirname, '../../..'), encoding: 'utf8' } as const;
+  const output = execFileSync(process.execPath, ['--input-type=module', '-e', script], options);
+  expect(output).toContain('BEGIN PRIVATE KEY');
 });
