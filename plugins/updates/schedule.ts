@@ -94,9 +94,16 @@ export function automaticUpdates(context: HostContext): () => Promise<void> {
       if (!isDue && confirmed === before?.confirmed) continue;
       const text = await update(context, project, settings, name);
       if (text !== '' && text !== before?.text) announce(node, 'image.not-updated', project, text);
-      last.set(project, { atMs, setup, text, confirmed });
+      // A confirmed update that could not even begin, for example without a quorum, is tried again.
+      const handled = isConfirmed(node, project) ? undefined : confirmed;
+      last.set(project, { atMs, setup, text, confirmed: handled });
     }
   };
+}
+
+/** Whether a person has confirmed a held update, which has neither been applied nor failed since. */
+function isConfirmed(node: NodeApi, project: string): boolean {
+  return heldDeployment(node, project, 'image-update')?.result?.state === 'confirmed';
 }
 
 /** Returns why images were not updated, unless a deployment reports that itself. */
@@ -108,19 +115,22 @@ async function update(
 ): Promise<string> {
   const { node } = context.member;
   return await underLease(context, project, name, async (client, signal) => {
-    const answer = await client.call(
-      'image/update',
-      { project, noSnapshot: !takesSnapshot },
-      { signal },
-    );
-    if (heldDeployment(node, project, 'image-update')?.result?.state === 'confirmed') {
-      const error = ['the confirmed update is no longer available', ...answer.skipped].join('; ');
-      await client.call(
+    const failConfirmed = (error: string): Promise<unknown> =>
+      client.call(
         'project/finish-deployment',
         { project, error: error.slice(0, 1_500) },
         { signal },
       );
-    }
+    const params = { project, noSnapshot: !takesSnapshot };
+    const answer = await client.call('image/update', params, { signal }).catch(async (error) => {
+      if (!isConfirmed(node, project)) throw error;
+      await failConfirmed(reasonOf(error));
+      return { updated: [], skipped: [] };
+    });
+    if (isConfirmed(node, project))
+      await failConfirmed(
+        ['the confirmed update is no longer available', ...answer.skipped].join('; '),
+      );
     return answer.updated.length > 0 ? '' : answer.skipped.join('; ');
   }).catch((error: unknown) =>
     ['DEPLOYMENT_HELD', 'DEPLOYMENT_FAILED', 'REHEARSAL_FAILED'].includes(
