@@ -178,13 +178,17 @@ describe('a fork', { timeout: 200_000 }, () => {
       async () => (await run('trellis exec shop-fork-db -- cat /data/rows')).text === 'forked\n',
       wait,
     );
-    await eventually(
-      () => json(`project fork shop --on h${standby + 1} --service db --expires 10s`),
-      wait,
-    );
-    await json(`project fork shop --on h${standby + 1} --service db --expires 10s`);
+    const another = `project fork shop --on h${standby + 1} --service db`;
+    const untilCount = (count: number) =>
+      eventually(async () => (await forks()).length === count, wait);
+    await eventually(() => json(another), wait);
+    await json(another);
     expect((await run('trellis project fork shop')).text).toContain('which is the limit');
-    await eventually(async () => (await forks()).length === 1, wait);
+    for (const name of ['fork2', 'fork3']) await json(`project fork shop --rm ${name}`);
+    await untilCount(1);
+    await json(`${another} --expires 10s --no-wait`);
+    await untilCount(2);
+    await untilCount(1);
     await json('project fork shop --rm fork');
     await expectNothingLeft();
   });
