@@ -229,6 +229,7 @@ async function confirm(
   });
   const row = await pollUntil(context, { timeoutMs: waitMsMax, check, timedOut });
   if (noWait || row.state === 'deployed') return row;
-  const reason = `deployment ${row.number} of ${project} is ${row.state}: ${row.error ?? row.dataChanges.join('; ')}`;
+  const outcome = row.state === 'failed' ? 'has failed' : `is ${row.state}`;
+  const reason = `deployment ${row.number} of ${project} ${outcome}: ${row.error ?? row.dataChanges.join('; ')}`;
   throw new ClusterError('DEPLOYMENT_FAILED', { reason, todo: row.todo ?? 'see `trellis status`' });
 }
