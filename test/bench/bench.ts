@@ -129,10 +129,13 @@ async function main(): Promise<number> {
     leaseCuts: parseCutCount(values['lease-cuts']),
   });
   if (values['last-release'] === true) context.command = (await lastRelease(context)).command;
-  const report = await measure(context);
+  const save = async (report: Report): Promise<void> => {
+    if (values.json !== undefined)
+      await writeFile(values.json, `${JSON.stringify(report, null, 2)}\n`);
+  };
+  const report = await measure(context, save);
   process.stdout.write(formatTable(report));
-  if (values.json !== undefined)
-    await writeFile(values.json, `${JSON.stringify(report, null, 2)}\n`);
+  await save(report);
   const failed = report.rows.filter((row) => row.ours.n === 0 && !isMissing(row.id));
   return failed.length > 0 ? 1 : 0;
 }
@@ -159,11 +162,24 @@ function parseCutCount(text: string | undefined): number | null {
 
 const cutsMax = 10_000;
 
-async function measure(context: BenchContext): Promise<Report> {
+/** Runs the wanted groups, and saves the results after each, so that an interrupted run keeps them. */
+async function measure(
+  context: BenchContext,
+  save: (report: Report) => Promise<void>,
+): Promise<Report> {
   const at = new Date();
   const before = await loadAverage();
   // Read the commit now, because others may commit while the benchmarks run.
   const measured = await commit();
+  const reportOf = async (rows: readonly Row[]): Promise<Report> => ({
+    machine: await machine(),
+    commit: measured,
+    at: at.toISOString(),
+    isQuick: context.isQuick,
+    loadAverages: [before, await loadAverage()],
+    tookS: Math.round((Date.now() - at.getTime()) / 1000),
+    rows,
+  });
   try {
     for (const family of families) {
       if (!family.ids.some((id) => context.wants(id))) continue;
@@ -172,6 +188,7 @@ async function measure(context: BenchContext): Promise<Report> {
       } catch (error) {
         noteFailure(context, family, error);
       }
+      await save(await reportOf([...context.rows.values()]));
     }
   } finally {
     await context.end();
@@ -183,15 +200,7 @@ async function measure(context: BenchContext): Promise<Report> {
       const note = `not yet measurable: ${missing ?? 'no benchmark is implemented'}`;
       return row ?? { id, ...budget, ours: emptyFigure, peers: {}, ok: false, note };
     });
-  return {
-    machine: await machine(),
-    commit: measured,
-    at: at.toISOString(),
-    isQuick: context.isQuick,
-    loadAverages: [before, await loadAverage()],
-    tookS: Math.round((Date.now() - at.getTime()) / 1000),
-    rows,
-  };
+  return reportOf(rows);
 }
 
 /** Records a failure for the rows of one group, so that the other groups still report their results. */
