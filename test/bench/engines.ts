@@ -4,6 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { performance } from 'node:perf_hooks';
+import { defaultConfig } from '../../daemon/base/config.ts';
 import { eventually, measureFor } from '../await.ts';
 import {
   measureWithRetry,
@@ -315,6 +316,8 @@ async function ourFailovers(
       `  ${name}: { role: web, image: "${image}", count: { perRole: { min: 1, max: 1 } }, ports: [ { name: http, container: 80 } ] }`,
     ]);
     await untilRunning(bed.hosts, `-${name}-`, 1, 60_000);
+    // Together with the previous power cut, an earlier one would count as a mass failure.
+    await measureFor(defaultConfig.brakeWindowMs);
     const shown = await call<ServiceAnswer>(cluster.socket(0), 'service/show', { service: name });
     const victim = await hostRunning(bed.hosts, `-${name}-`);
     const observer = indexes.find((index) => index !== victim) ?? 0;
