@@ -138,6 +138,14 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
       const rows = await cluster.json<AlertRow[]>(0, ['alert', 'ls']);
       return rows.find(({ id }) => id === 'service-down:one') ?? null;
     };
+    const cleared = () =>
+      eventually(async () => (await alert()) === null, {
+        withinMs: 30_000,
+        everyMs: 250,
+        what: 'the alert has cleared',
+      });
+    // The previous test's outage may have raised the same alert.
+    await cleared();
     await cluster.json(0, ['host', 'set', `h${last.index + 1}`, 'broken=yes']);
     await cluster.mustApply(0, desired, []);
     const raised = await eventually(alert, {
@@ -151,11 +159,7 @@ describe('an exclusive service', { timeout: 120_000 }, () => {
     for (const name of ['h1', 'h2']) await cluster.json(0, ['host', 'set', name, 'broken=']);
     await cluster.mustApply(0, desired, []);
     expect(await runningOn()).toMatchObject({ index: last.index, epoch: last.epoch });
-    await eventually(async () => (await alert()) === null, {
-      withinMs: 30_000,
-      everyMs: 250,
-      what: 'the alert has cleared',
-    });
+    await cleared();
   });
 
   it('stops gracefully when it is removed, and leaves no cgroup behind', async () => {
