@@ -316,7 +316,7 @@ async function ourFailovers(
       `  ${name}: { role: web, image: "${image}", count: { perRole: { min: 1, max: 1 } }, ports: [ { name: http, container: 80 } ] }`,
     ]);
     await untilRunning(bed.hosts, `-${name}-`, 1, 60_000);
-    // Together with the previous power cut, an earlier one would count as a mass failure.
+    // Trellis delays the failover if two hosts die within this window.
     await measureFor(defaultConfig.brakeWindowMs);
     const shown = await call<ServiceAnswer>(cluster.socket(0), 'service/show', { service: name });
     const victim = await hostRunning(bed.hosts, `-${name}-`);
