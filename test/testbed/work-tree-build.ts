@@ -5,17 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
-import {
-  chmod,
-  copyFile,
-  mkdir,
-  mkdtemp,
-  readdir,
-  rename,
-  rm,
-  utimes,
-  writeFile,
-} from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, rename, rm, utimes, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { mustRun } from '../../bootstrap/local-cluster/run-command.ts';
 import { root } from '../../bootstrap/checkout/setup.mjs';
@@ -32,8 +22,9 @@ export async function workTreeCommand(): Promise<string> {
   if (!existsSync(dir)) {
     await build(dir);
     // Fill the compile cache now. Hosts can read it, but anything they write stays on their own disk.
+    const asOnHost = ['-u', 'NODE_COMPILE_CACHE', process.execPath, command];
     for (const program of [[], ['daemon'], ['guard']])
-      await mustRun(process.execPath, [command, ...program, '--help']);
+      await mustRun('env', [...asOnHost, ...program, '--help']);
   }
   await utimes(dir, new Date(), new Date());
   return command;
@@ -58,7 +49,7 @@ async function build(dir: string): Promise<void> {
     await layOutPrograms(path.join(draft, 'dist/package'), version);
     await mkdir(path.join(draft, 'bootstrap'));
     const launcher = 'bootstrap/trellis.mjs';
-    await copyFile(path.join(root, launcher), path.join(draft, launcher));
+    await writeFile(path.join(draft, launcher), withBundleFlags(launcher));
     const cache = JSON.stringify(path.join(dir, 'cache'));
     await writeFile(
       path.join(draft, 'trellis.mjs'),
@@ -72,6 +63,16 @@ async function build(dir: string): Promise<void> {
   } finally {
     await rm(draft, { recursive: true, force: true });
   }
+}
+
+/** Returns the launcher with the V8 flags of a bundle's daemon, which most users run and which takes less CPU time. */
+function withBundleFlags(launcher: string): string {
+  const read = (file: string): string => readFileSync(path.join(root, file), 'utf8');
+  const [, flags] = /daemon\)\s+exec \S+([^"]+)/.exec(read('bootstrap/release/trellis.sh')) ?? [];
+  const [text, own] = [read(launcher), 'daemon: small'];
+  if (flags === undefined || !text.includes(own))
+    throw new Error(`cannot find the daemon's flags in trellis.sh and ${launcher}`);
+  return text.replace(own, `daemon: ${JSON.stringify(flags.match(/--\S+/g))}`);
 }
 
 async function removeUnused(): Promise<void> {
