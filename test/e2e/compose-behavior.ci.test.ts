@@ -52,7 +52,12 @@ beforeEach(async () => {
   await Promise.all([reference, cluster.bed].map((bed) => makeProbeImage(bed.host(0))));
 }, 300_000);
 
-afterEach(() => Promise.all([cluster?.destroy(), reference?.destroy()]));
+afterEach(async ({ task }) => {
+  if (task.result?.state === 'fail')
+    for (const { index, name } of cluster?.bed.hosts ?? [])
+      console.log(`${name}:\n${cluster.log(index).slice(-20_000)}`);
+  await Promise.all([cluster?.destroy(), reference?.destroy()]);
+});
 
 function write(host: LocalHost, project: ProbeProject, updated?: string): string {
   for (const [name, text] of Object.entries(filesOf(project, updated)))
@@ -73,7 +78,8 @@ async function untilEach(
     const isMet = async (): Promise<boolean> => {
       const containers = await probeContainers(bed.hosts, [name]);
       const running = containers.filter(({ state }) => state === 'running');
-      expect(running.map(({ service }) => service).toSorted()).toEqual(wanted.toSorted());
+      const places = running.map(({ service, host }) => `${service} on ${host.name}`).join(', ');
+      expect(running.map(({ service }) => service).toSorted(), places).toEqual(wanted.toSorted());
       await check(run, containers);
       return true;
     };
