@@ -2,8 +2,11 @@
 import { levelOf } from './levels.ts';
 import type { Mode, Options } from './options.ts';
 
-/** What a job runs besides Vitest: at most an engine, a cluster or browser, or emulated machines. */
-export type Load = 'light' | 'heavy' | 'guests';
+/**
+ * What a job runs besides Vitest: at most an engine, a cluster or browser, or emulated machines. A `background` job only
+ * computes, and uses the CPU time that the others leave.
+ */
+export type Load = 'background' | 'light' | 'heavy' | 'guests';
 
 export interface Job {
   readonly name: string;
@@ -46,6 +49,7 @@ function projectOf(file: string): string {
 }
 
 function loadOf(file: string): Load {
+  if (file === explorer) return 'background';
   if (file.includes('.guest.')) return 'guests';
   return /^test\/(e2e|page)\//.test(file) ? 'heavy' : 'light';
 }
@@ -83,8 +87,8 @@ export function jobsOf(files: readonly string[], storedMs: ReadonlyMap<string, n
     );
 }
 
-function comesLast({ name, projects }: Job): boolean {
-  return name !== explorer && projects.every((project) => ['unit', 'model'].includes(project));
+function comesLast({ load, projects }: Job): boolean {
+  return load !== 'background' && projects.every((project) => ['unit', 'model'].includes(project));
 }
 
 /** Returns the job for files that can share a process. */

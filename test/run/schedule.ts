@@ -15,7 +15,8 @@ function canRunTogether(jobs: readonly Job[]): boolean {
   const heavy = jobs.filter(({ load }) => load === 'heavy');
   // Conformance tests mostly wait, so they leave room for another job unless a cluster needs it.
   const hasRoom = heavy.length === 0 && jobs.some(({ projects }) => projects[0] === 'conformance');
-  return jobs.length <= jobsMax + Number(hasRoom) && heavy.length <= heavyJobsMax;
+  const counted = jobs.filter(({ load }) => load !== 'background');
+  return counted.length <= jobsMax + Number(hasRoom) && heavy.length <= heavyJobsMax;
 }
 
 /** Runs all jobs. Whenever one ends, it starts the first waiting jobs that fit. */

@@ -68,7 +68,8 @@ async function spawnVitest(job: Job, dir: string, options: JobOptions): Promise<
   });
   closeSync(log);
   const hasHosts = job.projects.some((project) => project.startsWith('e2e'));
-  if (!hasHosts && !options.isLive && process.getuid?.() === 0) raiseCpuShare(child.pid);
+  const needsShare = !hasHosts && job.load !== 'background' && !options.isLive;
+  if (needsShare && process.getuid?.() === 0) raiseCpuShare(child.pid);
   const stop = (): void => void child.kill('SIGTERM');
   options.signal.addEventListener('abort', stop);
   const [status] = (await once(child, 'exit')) as [number | null];

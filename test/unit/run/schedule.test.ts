@@ -48,6 +48,13 @@ describe('the scheduler', () => {
     expect((await overlaps('e2e/a', ...others))[3]).toBe(others.join(' '));
   });
 
+  test('runs the explorer in addition to three other jobs', async () => {
+    const names = ['sim/explorer.ci.test.ts', 'e2e/a', 'e2e/b', 'conformance/c'];
+    const seen = await overlaps(...names, 'conformance/d');
+    expect(seen[3]).toBe(names.join(' '));
+    expect(seen[4]).not.toContain('e2e/a');
+  });
+
   test('runs emulated machines alone', async () => {
     const seen = await overlaps('e2e/a.guest.test.ts', 'unit/b', 'e2e/c.guest.test.ts');
     expect(seen).toEqual(['e2e/a.guest.test.ts', 'unit/b', 'e2e/c.guest.test.ts']);
