@@ -31,8 +31,7 @@ async function expectToPass(job: Job): Promise<void> {
   expect(result.writes.acknowledged).toBeGreaterThan(0);
 }
 
-// Beside two clusters, this file may get only a small part of a core.
-describe('the explorer', { timeout: 600_000 }, () => {
+describe('the explorer', { timeout: 300_000 }, () => {
   for (const { title, ...sequence } of known) test(title, () => expectToPass({ run: sequence }));
 
   test.each(seeds)('finds no fault with seed %i', (seed) => expectToPass({ run: seed }));
