@@ -53,10 +53,13 @@ beforeEach(async () => {
 }, 300_000);
 
 afterEach(async ({ task }) => {
-  if (task.result?.state === 'fail')
-    for (const { index, name } of cluster?.bed.hosts ?? [])
-      console.log(`${name}:\n${cluster.log(index).slice(-20_000)}`);
-  await Promise.all([cluster?.destroy(), reference?.destroy()]);
+  try {
+    if (task.result?.state === 'fail')
+      for (const { index, name } of cluster?.bed.hosts ?? [])
+        console.log(`${name}:\n${cluster.log(index).slice(-20_000)}`);
+  } finally {
+    await Promise.all([cluster?.destroy(), reference?.destroy()]);
+  }
 });
 
 function write(host: LocalHost, project: ProbeProject, updated?: string): string {
