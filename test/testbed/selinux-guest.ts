@@ -82,7 +82,7 @@ export class SelinuxGuest {
     const kernel = `root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 ${speed}`;
     const command = [
       ['setpriv', '--pdeathsig', 'KILL', 'qemu-system-x86_64', '-machine', 'q35,accel=tcg'],
-      ['-m', '2048', '-nodefaults', '-display', 'none', '-device', 'virtio-rng'],
+      ['-smp', '2', '-m', '2048', '-nodefaults', '-display', 'none', '-device', 'virtio-rng'],
       ['-kernel', `${this.#image}/vmlinuz`, '-initrd', `${this.#image}/initrd`],
       ['-append', `${kernel} security=selinux enforcing=1 systemd.default_timeout_start_sec=300`],
       ['-drive', `file=${this.#image}/disk.img,format=raw,if=virtio,snapshot=on`],
