@@ -1,6 +1,10 @@
-/** An operator who is not an admin uses the CLI to try each way of reading, writing or running something as root. */
+/**
+ * An operator who is not an admin uses the CLI to try each way of reading, writing or running something as root, and
+ * approves an admin's change.
+ */
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { PlanAnswer } from '../../daemon/answers/edit.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { makeImage } from '../testbed/image.ts';
@@ -104,6 +108,7 @@ test('a file in a data directory is not written through a symlink to a system di
     { withinMs: 60_000, everyMs: 500, what: 'status to name the link' },
   );
   expect(existsSync(`${host.rootPath}/etc/sudoers.d/ben`)).toBe(false);
+  await cluster.mustApply(operator, native(''), ['--source', 'link', '--prune', '--yes']);
 }, 120_000);
 
 test('a container gets neither a link out of the allowed directories nor a disk with a pool', async () => {
@@ -120,5 +125,66 @@ test('a container gets neither a link out of the allowed directories nor a disk 
     await eventually(async () => JSON.stringify(await cluster.ps(admin, name)).includes(reason), {
       withinMs: 30_000,
     });
+    await cluster.mustApply(operator, native(''), ['--source', name, '--prune', '--yes']);
   }
 }, 120_000);
+
+/** Waits until ben's host has the request that a command's output names, and returns its ID. */
+async function requestIn(output: string): Promise<string> {
+  const id = /trellis plan approve ([0-9a-f]{32})/.exec(output)?.[1];
+  if (id === undefined) throw new Error(`no approval was requested: ${output}`);
+  await eventually(
+    async () => {
+      const { approval } = await cluster.json<PlanAnswer>(operator, ['plan']);
+      return approval?.id === id && approval.signedBy.length === 1;
+    },
+    { withinMs: 30_000 },
+  );
+  return id;
+}
+
+async function versionOnSecondHost(): Promise<string> {
+  const command = ['exec', 'app', '--host', 'h2', '--override', '--', 'sh', '-c', 'echo $VERSION'];
+  const { stdout, stderr } = await cluster.trellis(admin, command);
+  return `${stdout}${stderr}`.trim();
+}
+
+// This test comes last, because every later change would need approval.
+test('a change is deployed only after the second operator approves it, and exec needs --override', async () => {
+  const app = (version: number): string =>
+    service(`count: { perHost: 1 }, env: { VERSION: '${version}' }`);
+  await cluster.mustApply(admin, app(1), ['--source', 'mine', '--prune', '--yes', '--wait']);
+  const { stderr } = await cluster.trellis(admin, ['env', 'set', 'approval', 'plans']);
+  await cluster.json(operator, [
+    'plan',
+    'approve',
+    await requestIn(stderr),
+    '--wait',
+    '--watch',
+    '0s',
+  ]);
+  await eventually(
+    async () => (await cluster.json<PlanAnswer>(admin, ['plan'])).approval === undefined,
+    { withinMs: 30_000 },
+  );
+
+  const applied = await cluster.apply(admin, app(2), ['--source', 'mine', '--wait']);
+  expect(applied).toMatchObject({ code: 3, data: { error: { code: 'APPROVAL_NEEDED' } } });
+  const id = await requestIn(applied.stdout);
+  expect(await cluster.trellis(admin, ['plan', 'approve', id])).toMatchObject({ code: 3 });
+  expect(await cluster.trellis(admin, ['exec', 'app', '--host', 'h2', '--', 'true'])).toMatchObject(
+    {
+      code: 3,
+      stderr: expect.stringContaining('OVERRIDE_NEEDED'),
+    },
+  );
+  expect(await versionOnSecondHost()).toBe('1');
+  await eventually(
+    async () =>
+      (await cluster.trellis(admin, ['findings'])).stdout.includes('ran a command in app-'),
+    { withinMs: 30_000 },
+  );
+
+  await cluster.json(operator, ['plan', 'approve', id, '--wait']);
+  expect(await versionOnSecondHost()).toBe('2');
+}, 170_000);
