@@ -15,7 +15,7 @@ x-trellis: { replication: ${method} }
 services:
   writer:
     image: writer:1
-    command: [sh, -c, 'exec >>/data/log; trap "sleep ${stopSeconds[method]}; echo stopped; exit" TERM; echo started; while :; do date >>/data/ticks; sleep 0.01; done']
+    command: [sh, -c, 'exec >>/data/log; trap "sleep ${stopSeconds[method]}; echo stopped; exit" TERM; echo started; while :; do echo tick >>/data/ticks; sleep 0.01; done']
     volumes: ['data:/data']
 volumes: { data: }
 `;

@@ -18,10 +18,7 @@ export const rules: readonly (readonly [Level, readonly string[]])[] = [
   // The cheapest files in slow folders that guard data, exclusivity, privileges and released behavior.
   [
     'ci',
-    [
-      'e2e/{approval,exclusive-pause,privileges,releases,storage-handover}',
-      'page/{approval,first-service}',
-    ],
+    ['e2e/{exclusive-pause,privileges,releases,storage-handover}', 'page/{approval,first-service}'],
   ],
 
   // Slow files in fast folders that guard the same things.
@@ -39,7 +36,7 @@ export const rules: readonly (readonly [Level, readonly string[]])[] = [
     'full',
     [
       'conformance/{compose,notifications,providers}/**',
-      'conformance/docker/replacement',
+      'conformance/docker/{drift,images,output,replacement}',
       'conformance/firewall/{closed,outgoing,packets}',
       'property/{conflicts,file-templates,plan/capacity,promotion,template-cost}',
       'sim/{large-cluster,membership,notifications,system-updates}',
