@@ -35,8 +35,6 @@ const rounds = Array.from({ length: Math.ceil((last - first + 1) / seedsPerRound
   return { index, from, to: Math.min(last, from + seedsPerRound - 1) };
 });
 const patiently = { withinMs: 120_000, everyMs: 2_000 };
-/** On a busy machine, both surviving hosts can take over an instance. The second then stops it after this time. */
-const duplicateMs = 120_000;
 
 interface Run {
   readonly project: ProbeProject;
@@ -72,12 +70,7 @@ function write(host: LocalHost, project: ProbeProject, updated?: string): string
 
 /** Waits until `check` passes for the containers of every project. */
 async function untilEach(
-  {
-    bed,
-    runs,
-    what,
-    extraMs = 0,
-  }: { bed: Testbed; runs: readonly Run[]; what: string; extraMs?: number },
+  { bed, runs, what }: { bed: Testbed; runs: readonly Run[]; what: string },
   check: (run: Run, containers: readonly ProbeContainer[]) => Promise<void> | void,
 ): Promise<void> {
   const untilMet = async (run: Run): Promise<void> => {
@@ -94,8 +87,7 @@ async function untilEach(
       return true;
     };
     const file = filesOf(run.project)['compose.yaml'];
-    const withinMs = patiently.withinMs + extraMs;
-    await eventually(isMet, { ...patiently, withinMs, what: `${file}\n${name} ${what}` });
+    await eventually(isMet, { ...patiently, what: `${file}\n${name} ${what}` });
   };
   await Promise.all(runs.map(untilMet));
   console.log(`${new Date().toISOString()} ${runs.length} projects ${what}`);
@@ -197,9 +189,9 @@ function foreignAnswers({ project }: Run, report: readonly string[]): readonly s
   });
 }
 
-async function compare(runs: readonly Run[], what: string, extraMs = 0): Promise<void> {
+async function compare(runs: readonly Run[], what: string): Promise<void> {
   const foreign: string[] = [];
-  await untilEach({ bed: cluster.bed, runs, what, extraMs }, async (run, containers) => {
+  await untilEach({ bed: cluster.bed, runs, what }, async (run, containers) => {
     const report = await reportOf(containers);
     foreign.push(...foreignAnswers(run, report));
     expectSameReport(report, expectedOf(run, pairOf(run, runs)));
@@ -256,7 +248,7 @@ it.each(rounds)(
     await cluster.waitVoters(3);
     await untilReplicated(cluster, 0);
     await victim.powerCut();
-    await compare(runs, 'after a power cut', duplicateMs);
+    await compare(runs, 'after a power cut');
   },
   900_000,
 );
