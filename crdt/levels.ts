@@ -17,7 +17,7 @@ import { memoized } from './memoized.ts';
 export const firstLevel: number = 1;
 
 /** The feature level of this release. Raise it once per release, when the first new field is added. */
-export const knownLevel: number = 9;
+export const knownLevel: number = 10;
 
 /** The first feature level at which every host can require a joining host to prove that it has the invite code. */
 export const provenInvitesLevel = 3;
@@ -78,6 +78,9 @@ export const buildLimitsLevel = 9;
 
 /** The first feature level at which hosts check the owners of resources in the edits that they receive. */
 export const ownersLevel = 9;
+
+/** The first feature level at which projects have their own images, are isolated, and publish ports only in their role. */
+export const boundariesLevel = 10;
 
 /** Returns the directories that links may lead to, or undefined while no admin can allow any, so that existing links work. */
 export function linkTargets(view: {
