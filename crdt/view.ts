@@ -29,9 +29,9 @@ import { pointerOf } from './document/leaves.ts';
 import { addressIndexRange } from './addresses/service-address.ts';
 import { fileProblems } from './files/problems.ts';
 import { readSettings, type Settings } from './settings.ts';
-import { serviceReferencesOf, type ServiceReference } from './file/templates.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
-import { memoized } from './memoized.ts';
+import { inheritProjects } from './projects/project.ts';
+import { referencesOfService } from './projects/users.ts';
 
 export function buildEnvView(env: string, reader: LeafSource): EnvView {
   return new EnvViewCache(env).update(reader, 'all');
@@ -79,6 +79,7 @@ export class EnvViewCache {
    * stale view. Unchanged parts keep their object identity.
    */
   update(reader: LeafSource, touched: 'all' | Iterable<LeafOwner>): EnvView {
+    const previous = this.#view;
     const owners =
       touched === 'all' || this.#view === null ? this.#everything(reader) : [...touched];
     let isReshaped = this.#view === null;
@@ -92,6 +93,7 @@ export class EnvViewCache {
         ? this.#assemble(reader)
         : this.#refresh(this.#view, owners);
     builders.set(this.#view, this);
+    if (previous !== null) inheritProjects(this.#view, previous);
     return this.#view;
   }
 
@@ -282,7 +284,7 @@ function shapeOf(kind: ObjectKind, object: ConfigObject): string {
  * count, can change without rechecking all other services.
  */
 function shapeOfService(service: Service): string {
-  const refs = refsOf(service);
+  const refs = referencesOfService(service);
   const { name, role, ports, publish, dependsOn, placement } = service;
   const isFixed = ports.some((port) => port.host !== undefined);
   const place = isFixed ? [role, runsEverywhere(service), placement.where] : null;
@@ -327,21 +329,12 @@ function byName<T extends ConfigObject>(
 }
 
 /**
- * Caches each service's references to other services. A service that changes is parsed into a new object, so entries
- * never become stale.
- */
-const refsOf = memoized(({ dependsOn, env, command }: Service): readonly ServiceReference[] => [
-  ...dependsOn,
-  ...serviceReferencesOf([...Object.values(env), ...command]),
-]);
-
-/**
  * Reports references to missing services and ports, which would leave a container's settings incomplete. A missing role
  * is allowed, since it just has no hosts yet.
  */
 function checkReferences(services: ReadonlyMap<string, Service>, problems: Problem[]): void {
   for (const service of services.values()) {
-    const own = refsOf(service);
+    const own = referencesOfService(service);
     if (own.length === 0) continue;
     const missing = new Set<string>();
     for (const ref of own) {
