@@ -37,7 +37,10 @@ export interface StoredVariables {
   readonly overrides: Readonly<Record<string, readonly string[]>>;
   /** The secrets that hold the values of stored variables. */
   readonly secrets: readonly string[];
-  /** The applied variables that came from an `env_file`, as 'SERVICE NAME PATH'. The path is * if it is unknown. */
+  /**
+   * The variables that came from an `env_file`, as 'SERVICE NAME PATH'. The path is * if it is unknown, and the service is *
+   * for a file that was stored for the whole project.
+   */
   readonly fromEnvFiles: readonly string[];
 }
 

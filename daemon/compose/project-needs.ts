@@ -1,5 +1,5 @@
 /** Finds the variables and services of a Compose project, even if it cannot be deployed yet. The web UI uses this file too. */
-import { readAllVariables } from '../../crdt/compose/env-text.ts';
+import { exampleOf, isDotEnv } from '../../crdt/compose/env-files.ts';
 import { loadFiles } from '../../crdt/compose/load.ts';
 import { entriesOf, itemsOf, nodeAt, scalarText, textIn } from '../../crdt/compose/nodes.ts';
 import { loadingOf, type Loading } from '../../crdt/compose/parse-file.ts';
@@ -41,7 +41,7 @@ export function projectNeeds(
   for (const { value } of services) {
     for (const name of passedThrough(nodeAt(value, 'environment')))
       add(needOf({ name, operator: '', other: '', isNested: !isSecretName(name) }, variables));
-    for (const need of fromExamples(files, nodeAt(value, 'env_file'))) add(need);
+    for (const need of fromExamples(files, base, nodeAt(value, 'env_file'))) add(need);
   }
   return {
     variables: [...needs.values()].slice(0, variablesMax).map((need) => ({
@@ -82,19 +82,17 @@ function passedThrough(environment: FileNode | undefined): readonly string[] {
   );
 }
 
-/** For an `env_file` that is missing, lists the variables of the example that is next to it. */
+/** For an `env_file` that is missing and takes stored variables, lists the variables of the example that is next to it. */
 function fromExamples(
   files: ProjectFiles,
+  base: string,
   envFiles: FileNode | undefined,
 ): readonly VariableNeed[] {
   return itemsOf(envFiles).flatMap((item) => {
     const path = scalarText(item) ?? textIn(item, 'path') ?? '';
     if (path === '' || files.text(path) !== null) return [];
-    const text = ['example', 'sample', 'template', 'dist']
-      .map((end) => files.text(`${path}.${end}`))
-      .find((one) => one !== null);
-    const example = readAllVariables([{ fileName: path, text: text ?? '' }], {}).ok;
-    return Object.entries(example).map(([name, value]): VariableNeed => {
+    if (textIn(item, 'required') === 'false' && !isDotEnv(base, path)) return [];
+    return Object.entries(exampleOf(files, path)).map(([name, value]): VariableNeed => {
       const isSecret = isSecretName(name) || hasPassword(value);
       const hint = isSecret || value === '' ? '' : `Example: ${value.slice(0, 200)}`;
       return { name, state: 'missing', isSecret, value: '', hint };

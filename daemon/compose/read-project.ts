@@ -46,7 +46,7 @@ import { projectTexts, type ComposeFile, type ProjectTexts } from './project-tex
 import { isSameValue } from '../../crdt/same-value.ts';
 import { refuseLost, type Trial } from './lost-variables.ts';
 import { changedChoices, secretNotes, secretOptions, unattendedNotes } from './project-secrets.ts';
-import { originNotes, plainVariables, variableParams } from './stored-variables.ts';
+import { originNotes, plainVariables, variableParams, withdrawnNotes } from './stored-variables.ts';
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
 import { environmentsLevel } from '../../crdt/environments.ts';
@@ -149,7 +149,7 @@ export async function readProject(
       ...(requested === undefined && previous.length > 0 ? [profileNote(previous, client)] : []),
       ...(await reader.notesOn({ ...made, warnings }, info)),
       ...known.notes,
-      ...reader.originNotes(made, info),
+      ...reader.originNotes(made, info).concat(withdrawnNotes(made, info, applied)),
       ...(reader.secrets?.protectsStored ? unattendedNotes(made, info, texts.variables) : []),
       ...secretNotes(made, info, applied, client.params),
       ...(stay === null ? notes : [stay, ...notes]),
@@ -209,7 +209,7 @@ function startParams(info: ProjectGround, role: string | null, first: string | n
 /** Whether the project as it was last applied is needed to check or complete the new version. */
 function isCompared(made: ComposeProject, text: string, info: ProjectGround): boolean {
   const { unset, unpassed, bound, secrets } = made;
-  const stored = Object.keys(info.secrets ?? {});
+  const stored = Object.keys({ ...info.secrets, ...info.stored?.variables });
   const reasons =
     unset.length + unpassed.length + bound.length + secrets.values.size + stored.length;
   return info.project !== null && (reasons > 0 || hasWritableMounts(text));

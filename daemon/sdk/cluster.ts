@@ -18,6 +18,8 @@ export { alertsOfAll } from '../health/alerts/alert.ts';
 export { nextRunMs } from '../exclusive/jobs/due-run.ts';
 /** Whether a name is that of a Compose project. */
 export { isComposeProject } from '../operations/projects/project-settings.ts';
+/** Returns the writes that record which stored variables take the place of an `env_file`. */
+export { envFilePuts } from '../operations/projects/project-settings.ts';
 /** Whether the environment's feature level lets projects store settings. */
 export { storesSettings } from '../operations/projects/project-settings.ts';
 /** Lists the services of a project. */

@@ -33,7 +33,10 @@ export async function run(run: Run): Promise<number> {
     ...(list(plain).includes(name) && { origin: 'local' }),
     ...(list(secret).includes(name) && { origin: 'secret' }),
   }));
-  printAnswer(run, await callOperation(run, { ...params, variables }));
+  // `.env` needs no record, because it stands for all variables of the project.
+  const isRecorded = typeof fromFile === 'string' && (service !== undefined || fromFile !== '.env');
+  const file = isRecorded && { envFile: fromFile };
+  printAnswer(run, await callOperation(run, { ...params, ...file, variables }));
   return 0;
 }
 

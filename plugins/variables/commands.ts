@@ -27,7 +27,7 @@ export interface VariableRow {
   readonly isStored?: true;
 }
 
-interface VariablesChanged extends ApplyAnswer {
+export interface VariablesChanged extends ApplyAnswer {
   /** What was stored, and when it takes effect. */
   readonly notes: readonly string[];
 }

@@ -1,6 +1,6 @@
 /** Lists and changes the variables of a project. */
 import { z } from 'zod';
-import commands, { type VariableRow } from './commands.ts';
+import commands, { type VariableRow, type VariablesChanged } from './commands.ts';
 import { literal, parseTemplate } from '../../crdt/file/templates.ts';
 import { firstOf, listed } from '../../crdt/listed.ts';
 import { compareText } from '../../crdt/codec.ts';
@@ -19,9 +19,16 @@ import { isSameValue } from '../../crdt/same-value.ts';
 import { shortSource } from '../../crdt/file/edit-message.ts';
 import { commandSource, objectInFile } from '../../crdt/kinds/object.ts';
 import { definePlugin, applyDesiredState } from '../../daemon/sdk/daemon.ts';
-import { nodeOf, handle, objectIds, type OperationContext } from '../../daemon/sdk/operations.ts';
+import {
+  nodeOf,
+  handle,
+  objectIds,
+  type OperationContext,
+  type ParamsOf,
+} from '../../daemon/sdk/operations.ts';
 import { invalid, refuse } from '../../daemon/sdk/basics.ts';
 import {
+  envFilePuts,
   isComposeProject,
   storesSettings,
   servicesOfProject,
@@ -44,7 +51,20 @@ const changeSchema = z.strictObject({
     ),
 });
 
-type VariableChange = z.infer<typeof changeSchema>;
+const changeParams = {
+  variables: z.array(changeSchema).min(1).max(1_000),
+  envFile: z
+    .string()
+    .min(1)
+    .max(4_096)
+    .optional()
+    .describe('The `env_file` whose place the variables take if it is missing.'),
+};
+
+/** `secret` names the secret that gets the value if the origin is `secret`. */
+type VariableChange = z.infer<typeof changeSchema> & { readonly secret?: string };
+
+type ServiceVariables = Pick<Service, 'name' | 'source' | 'env'>;
 
 /** These choose the project and its files, which happens before its variables are known. */
 const unstorable = new Set(['COMPOSE_PROJECT_NAME', 'COMPOSE_FILE', 'COMPOSE_PATH_SEPARATOR']);
@@ -63,61 +83,76 @@ export default definePlugin({
         .toSorted((a, b) => compareText(a.service, b.service) || compareText(a.name, b.name));
     }),
     handle(commands['project set-variables'], {
-      params: { variables: z.array(changeSchema).min(1).max(1_000) },
-      run: async (context, { variables, ...given }) => {
-        const node = nodeOf(context, given);
-        const [view, project] = [node.envView(), given.source];
-        const all = servicesOf(
-          node,
-          project,
-          variables.every(({ service }) => service === ''),
-        );
-        const secrets = new Map<string, string>();
-        const shared = variables.filter(({ service }) => service === '');
-        const stored = storeShared(view, project, shared, secrets);
-        const own = variables.filter(({ service }) => service !== '');
-        const byService = Map.groupBy(own, ({ service }) => service);
-        for (const name of byService.keys())
-          if (!all.some((one) => one.name === name))
-            throw invalid(`${project} has no service named ${name}`);
-        const edits = all.flatMap((before) => {
-          const changes = byService.get(before.name) ?? [];
-          const copies = copiesOf(view, before, stored.plain);
-          if (changes.length + copies.length === 0) return [];
-          const { after, puts } = changed(view, before, [...copies, ...changes], secrets);
-          return { before, after, puts: [...puts, ...overridePuts(view, after, changes)] };
-        });
-        const created = [...secrets.keys()].filter((name) => !view.secrets.has(name));
-        const params = {
-          ...given,
-          fileName: `the variables of ${project}`,
-          was: fileText(edits.map(({ before }) => before)),
-          text: fileText(
-            edits.map(({ after }) => after),
-            created,
-          ),
-          secrets: Object.fromEntries(secrets),
-          extraPuts: [
-            ...stored.puts,
-            ...edits.flatMap(({ puts }) => puts),
-            ...ownerPuts(context, project, [...secrets.keys()]),
-          ],
-        };
-        const names = firstOf([...new Set(variables.map(({ name }) => name))]);
-        const message = `project ${shortSource(project)}: change ${names}`.slice(0, 400);
-        const beforeWrite = (edit: Edit): Edit => ({ ...edit, message });
-        // A newer image with the same tag on this host must not be deployed along with a variable.
-        const answer = await applyDesiredState(context, params, { hasImages: true, beforeWrite });
-        const direct = edits.map(({ before }) => `${before.name}: variables changed`);
-        const notes = [...stored.notes, ...direct, ...nextStep(view, project, stored.puts)];
-        return {
-          ...answer,
-          notes: answer.changed === 0 ? [...stored.notes, 'no changes needed'] : notes,
-        };
-      },
+      params: changeParams,
+      run: setVariables,
     }),
   ],
 });
+
+async function setVariables(
+  context: OperationContext,
+  {
+    variables,
+    envFile,
+    ...given
+  }: ParamsOf<(typeof commands)['project set-variables']> &
+    z.infer<z.ZodObject<typeof changeParams>>,
+): Promise<VariablesChanged> {
+  const node = nodeOf(context, given);
+  const [view, project] = [node.envView(), given.source];
+  const isFile = envFile !== undefined;
+  const mayBeNew = isFile || variables.every(({ service }) => service === '');
+  const all = servicesOf(node, project, mayBeNew);
+  const secrets = new Map<string, string>();
+  const shared = variables.filter(({ service }) => service === '');
+  const stored = storeShared(view, project, shared, secrets);
+  const own = variables
+    .filter(({ service }) => service !== '')
+    .map((change) => (isFile ? fromEnvFile(project, change) : change));
+  const byService = Map.groupBy(own, ({ service }) => service);
+  const later = [...byService].flatMap(([name, changes]) => {
+    if (all.some((one) => one.name === name)) return [];
+    if (!isFile || view.services.has(name) || !isServiceName(project, name))
+      throw invalid(`${project} has no service named ${name}`);
+    return { name, puts: storeForLater(view, project, name, changes, secrets) };
+  });
+  const edits = all.flatMap((before) => {
+    const changes = byService.get(before.name) ?? [];
+    const copies = copiesOf(view, before, stored.plain);
+    if (changes.length + copies.length === 0) return [];
+    const { after, puts } = changed(view, before, [...copies, ...changes], secrets);
+    return { before, after, puts: [...puts, ...overridePuts(view, after, changes)] };
+  });
+  const created = [...secrets.keys()].filter((name) => !view.secrets.has(name));
+  const params = {
+    ...given,
+    fileName: `the variables of ${project}`,
+    was: fileText(edits.map(({ before }) => before)),
+    text: fileText(
+      edits.map(({ after }) => after),
+      created,
+    ),
+    secrets: Object.fromEntries(secrets),
+    extraPuts: [
+      ...stored.puts,
+      ...[...edits, ...later].flatMap(({ puts }) => puts),
+      ...(isFile ? envFilePuts(view, project, envFile, variables.filter(hasValue)) : []),
+      ...ownerPuts(context, project, [...secrets.keys()]),
+    ],
+  };
+  const names = firstOf([...new Set(variables.map(({ name }) => name))]);
+  const message = `project ${shortSource(project)}: change ${names}`.slice(0, 400);
+  const beforeWrite = (edit: Edit): Edit => ({ ...edit, message });
+  // A newer image with the same tag on this host must not be deployed along with a variable.
+  const answer = await applyDesiredState(context, params, { hasImages: true, beforeWrite });
+  const direct = edits.map(({ before }) => `${before.name}: variables changed`);
+  const waiting = later.map(({ name }) => `${name}: stored for its first deployment`);
+  const notes = [...stored.notes, ...direct, ...waiting, ...nextStep(view, project, stored.puts)];
+  return {
+    ...answer,
+    notes: answer.changed === 0 ? [...stored.notes, 'no changes needed'] : notes,
+  };
+}
 
 /** Throws NOT_FOUND for a project without services, unless it may be one that is not deployed yet. */
 function servicesOf(node: NodeApi, project: string, mayBeNew: boolean): readonly Service[] {
@@ -151,12 +186,7 @@ function storeShared(
   if (changes.length > 0) refuseUnstorable(view, project);
   const { variables, overrides } = settingsOf(view, project);
   for (const { name, value, origin } of changes) {
-    // The name is not repeated, because it may be a value that was typed in the wrong place.
-    if (!/^[\w.-]{1,150}$/.test(name) || name === '__proto__')
-      throw invalid(
-        "a variable's name must be at most 150 letters, digits, underscores, dots or dashes",
-      );
-    if (value?.includes('\0')) throw invalid(`the value of ${name} contains a NUL character`);
+    refuseInvalid(name, value);
     const [old, secret] = [variables.get(name), `${project}.${name}`];
     const services = [...overrides].flatMap(([service, own]) => (own.has(name) ? service : []));
     if (value === null && old === undefined && services.length === 0)
@@ -181,6 +211,48 @@ function storeShared(
     }
   }
   return { puts, notes, plain };
+}
+
+function refuseInvalid(name: string, value: string | null): void {
+  // The name is not repeated, because it may be a value that was typed in the wrong place.
+  if (!/^[\w.-]{1,150}$/.test(name) || name === '__proto__')
+    throw invalid(
+      "a variable's name must be at most 150 letters, digits, underscores, dots or dashes",
+    );
+  if (value?.includes('\0')) throw invalid(`the value of ${name} contains a NUL character`);
+}
+
+/** The values of a service's env file are local, and never replace a secret that other services use. */
+function fromEnvFile(project: string, change: VariableChange): VariableChange {
+  const { service, name, value, origin } = change;
+  const secret = `${shortSource(project)}.${service}.${name}`.replaceAll(/[^\w.-]/g, '_');
+  const isSecret = value !== null && value !== '' && looksSecret(name, value);
+  return { ...change, secret, origin: origin ?? (isSecret ? 'secret' : 'local') };
+}
+
+function hasValue({ name, value }: VariableChange): boolean {
+  return value !== null && !unstorable.has(name);
+}
+
+function isServiceName(project: string, name: string): boolean {
+  return name.startsWith(`${project}-`) && nameSchema.safeParse(name).success;
+}
+
+/** Stores the env file of a service that cannot be deployed without it. */
+function storeForLater(
+  view: EnvView,
+  project: string,
+  service: string,
+  changes: readonly VariableChange[],
+  secrets: Map<string, string>,
+): readonly LeafPut[] {
+  refuseUnstorable(view, project);
+  for (const { name, value } of changes) refuseInvalid(name, value);
+  const empty: ServiceVariables = { name: service, source: project, env: {} };
+  const { env } = changed(view, empty, changes, secrets).after;
+  return changes.map(({ name }) =>
+    projectSettingPut(project, ['overrides', service, name], env[name] ?? null),
+  );
 }
 
 function refuseUnstorable(view: EnvView, project: string): void {
@@ -255,7 +327,7 @@ function nextStep(view: EnvView, project: string, puts: readonly LeafPut[]): rea
     : [`${project} is not deployed yet; its first deployment will use the variables`];
 }
 
-function rowsOf(view: EnvView, { name: service, source, env }: Service): VariableRow[] {
+function rowsOf(view: EnvView, { name: service, source, env }: ServiceVariables): VariableRow[] {
   const local = localVariables(view, service);
   const stored = settingsOf(view, source).overrides.get(service);
   return Object.entries(env).map(([name, text]) => {
@@ -269,12 +341,12 @@ function rowsOf(view: EnvView, { name: service, source, env }: Service): Variabl
 }
 
 /** Applies changes to a service, and adds the new values of secrets to `secrets`, in base64. */
-function changed(
+function changed<One extends ServiceVariables>(
   view: EnvView,
-  service: Service,
+  service: One,
   changes: readonly VariableChange[],
   secrets: Map<string, string>,
-): { readonly after: Service; readonly puts: readonly LeafPut[] } {
+): { readonly after: One; readonly puts: readonly LeafPut[] } {
   const rows = rowsOf(view, service);
   const env = new Map(Object.entries(service.env));
   const before = localVariables(view, service.name).toSorted();
@@ -285,7 +357,9 @@ function changed(
       change.origin ?? old?.origin ?? (looksSecret(name, value ?? '') ? 'secret' : 'file');
     if (value === null) env.delete(name);
     else if (origin === 'secret') {
-      const secret = old?.origin === 'secret' ? old.value! : unusedSecretName(view, service, name);
+      const secret =
+        change.secret ??
+        (old?.origin === 'secret' ? old.value! : unusedSecretName(view, service, name));
       const encoded = Buffer.from(value).toString('base64');
       if ((secrets.get(secret) ?? encoded) !== encoded)
         throw invalid(`several variables use secret ${secret}, so they need the same value`);
@@ -306,7 +380,7 @@ function changed(
 }
 
 /** A new variable must not replace the value of a secret that something else uses. */
-function unusedSecretName(view: EnvView, { source }: Service, variable: string): string {
+function unusedSecretName(view: EnvView, { source }: ServiceVariables, variable: string): string {
   const base = `${shortSource(source)}.${variable}`.replaceAll(/[^\w.-]/g, '_');
   let name = base;
   for (let number = 2; view.secrets.has(name); number++) name = `${base}-${number}`;

@@ -136,12 +136,19 @@ function keepApplied(
 ): void {
   const vault = project.vault!;
   const applied = (vault.options.keepFrom?.[service]?.['env'] ?? {}) as Record<string, string>;
+  const { protectsStored = false, settings } = vault.options;
+  // The env file of a build server may lack secrets that it has elsewhere. A stored variable is never missing.
+  const written = project.active.find((one) => one.key === key)?.value;
+  const mayBeInFile = (name: string): boolean =>
+    !protectsStored &&
+    nodeAt(written, 'env_file') !== undefined &&
+    !Object.hasOwn(settings?.variables ?? {}, name);
   for (const [name, text] of Object.entries(applied)) {
     const secrets = secretsIn(text);
     const lacksFile = vault.kept.has(`${key} ${name}`);
     const isKept = secrets.length > 0 ? (env.get(name) ?? '') === '' : lacksFile && !env.has(name);
     const isRemoved = !env.has(name) && !lacksFile && !project.unpassed.has(name);
-    if (!isKept || (isRemoved && vault.options.protectsStored === true)) continue;
+    if (!isKept || (isRemoved && !mayBeInFile(name))) continue;
     env.set(name, text);
     for (const secret of secrets) vault.keep(secret);
   }

@@ -1,4 +1,5 @@
 /** Combines a Compose project's file with its settings, and keeps track of which of the two has the backup schedule. */
+import { joined } from '../../../crdt/compose/paths.ts';
 import { secretsIn } from '../../../crdt/compose/secrets/uses.ts';
 import { equalLeaves, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
@@ -7,10 +8,12 @@ import {
   projectSettingPut,
   projectSettingsLevel,
   settingsOf,
+  type ProjectSettings,
 } from '../../../crdt/file/project-settings.ts';
 import { levelOf } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
+import { nameSchema } from '../../../crdt/records.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { refuse } from '../../base/errors.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
@@ -81,10 +84,51 @@ export function withSettings(
   const puts: LeafPut[] = [];
   if (hasBackup !== settings.hasBackup)
     puts.push(projectSettingPut(project, ['backup'], hasBackup || null));
-  if (fromEnvFiles !== undefined && !equalLeaves(fromEnvFiles, settings.fromEnvFiles))
-    puts.push(projectSettingPut(project, ['fromEnvFiles'], fromEnvFiles));
+  const record = fromEnvFiles && [...fromEnvFiles, ...unusedEnvFiles(settings, fromEnvFiles)];
+  if (record !== undefined && !equalLeaves(record, settings.fromEnvFiles))
+    puts.push(projectSettingPut(project, ['fromEnvFiles'], record));
   const replacesBackup = backup !== undefined && !hasBackup;
   return { file: { ...file, services, storage, secrets }, puts, replacesBackup };
+}
+
+/** Returns the entries of env files that were stored for a later deployment, as long as their values are stored. */
+function unusedEnvFiles(settings: ProjectSettings, used: readonly string[]): readonly string[] {
+  return (settings.fromEnvFiles ?? []).filter((entry) => {
+    const [service = '', name = '', path] = entry.split(' ');
+    if (service === '*') return settings.variables.has(name);
+    const isStored = path === '*' && settings.overrides.get(service)?.has(name) === true;
+    return isStored && !used.some((one) => one.startsWith(`${service} ${name} `));
+  });
+}
+
+/** Records which variables take the place of an env file. Those of one service count for a file at any path. */
+export function envFilePuts(
+  view: EnvView,
+  project: string,
+  path: string,
+  variables: readonly { readonly service: string; readonly name: string }[],
+): readonly LeafPut[] {
+  if (!storesSettings(view) || !nameSchema.safeParse(project).success) return [];
+  const added = variables.map(({ service, name }) =>
+    service === '' ? `* ${name} ${joined('', path)}` : `${service} ${name} *`,
+  );
+  const record = new Set([...envFileRecord(view, project), ...added]);
+  return [projectSettingPut(project, ['fromEnvFiles'], [...record])];
+}
+
+/** Returns `StoredVariables.fromEnvFiles`. */
+function envFileRecord(view: EnvView, project: string): readonly string[] {
+  const { fromEnvFiles, overrides } = settingsOf(view, project);
+  if (fromEnvFiles !== null) return fromEnvFiles;
+  // Without a record, any variable that is not written in the Compose file may be from any `env_file`.
+  return [...view.services.values()]
+    .filter(({ source }) => source === project)
+    .flatMap(({ name, env }) => {
+      const hidden = Object.keys(env).filter((one) => secretsIn(env[one]).length > 0);
+      return [...localVariables(view, name), ...hidden]
+        .filter((one) => overrides.get(name)?.has(one) !== true)
+        .map((one) => `${name} ${one} *`);
+    });
 }
 
 /** Marks a backup schedule as a setting if an edited export changes it. Throws CONFLICT if the project's files define it. */
@@ -114,24 +158,17 @@ export function variablesRow(
   project: string,
   isViewer: boolean,
 ): Pick<ProjectGround, 'stored'> {
-  const { variables, overrides, fromEnvFiles } = settingsOf(view, project);
+  const { variables, overrides } = settingsOf(view, project);
   const secrets = storedSecrets(view, project);
   const known = [...variables].flatMap(([name, value]): [string, string | null][] => {
     if (value !== true) return isViewer ? [] : [[name, value]];
     return secrets.includes(`${project}.${name}`) ? [[name, null]] : [];
   });
-  // Without a record, any variable that is not written in the Compose file may be from any `env_file`.
-  const possible = [...view.services.values()]
-    .filter(({ source }) => source === project)
-    .flatMap(({ name, env }) => {
-      const hidden = Object.keys(env).filter((one) => secretsIn(env[one]).length > 0);
-      return [...localVariables(view, name), ...hidden].map((one) => `${name} ${one} *`);
-    });
   const stored = {
     variables: Object.fromEntries(known),
     overrides: Object.fromEntries([...overrides].map(([name, own]) => [name, [...own.keys()]])),
     secrets,
-    fromEnvFiles: fromEnvFiles ?? possible,
+    fromEnvFiles: envFileRecord(view, project),
   };
   return { stored };
 }

@@ -46,7 +46,10 @@ export async function inspect(
   const values = { ...plainValues(stored), ...set };
   const required = needs.variables.filter((one) => one.state === 'required' && !values[one.name]);
   const assumed = { ...values, ...Object.fromEntries(required.map(({ name }) => [name, 'x'])) };
-  const variables = asStored([...stored.keys()], assumed, needs.variables);
+  // Until the caller gives values, assume that it will give those of a missing `env_file`.
+  const open = given.set ? [] : needs.variables.filter(({ state }) => state === 'missing');
+  const empty = Object.fromEntries(open.map(({ name }) => [name, '']));
+  const variables = asStored([...stored.keys()], { ...empty, ...assumed }, needs.variables);
   const settings = { variables, overrides: {}, secrets: [], fromEnvFiles: [] };
   const made = readCompose({
     ...texts.first,

@@ -241,7 +241,7 @@ describe('volumes', () => {
     });
     expect(made.a['env']).toEqual({ A: '1', B: 'b', D: 'd', E: '' });
     expect(service('env_file: { path: ./none, required: true }').errors).toEqual([
-      '4: services.a.env_file ./none: no such file; add it, or store its variables with `trellis project set-variables my-shop1 --from-file FILE`',
+      '4: services.a.env_file ./none: no such file; add it, or store its variables with `trellis project set-variables my-shop1 --service my-shop1-a --from-file none`',
     ]);
     expect(service('env_file: [{ path: ./none, required: false }]').errors).toEqual([]);
   });

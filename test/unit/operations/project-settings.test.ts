@@ -1,10 +1,11 @@
 /** Tests that the variables, domains and backup schedule of a project survive its deployments, in a simulated cluster. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { projectSettingPut } from '../../../crdt/file/project-settings.ts';
 import { driftOf, fingerprintOf } from '../../../plugins/git/drift.ts';
 import { recordPuts, sourcePut } from '../../../plugins/git/schema.ts';
 import { Chained } from '../../page/chained.ts';
@@ -174,6 +175,116 @@ test('a commit removes the variables that it deletes, and keeps those of a missi
   await run('project set-variables shop NEW=1');
   await applyCommit();
   expect(Object.keys(env()).toSorted()).toEqual(['A', 'DB_PASSWORD', 'MODE', 'NEW']);
+});
+
+const storeShared = () => run('project set-variables shop DB_PASSWORD=zq1 MODE=fast');
+const shared = { DB_PASSWORD: '{{secret.shop.DB_PASSWORD}}', MODE: 'fast' };
+const optional = (path: string) => ({ env_file: [{ path, required: false }] });
+
+test('only the .env of the project stands for all stored variables', async () => {
+  await storeShared();
+  mkdirSync(join(dir, 'sub'));
+  const other = { image: 'demo/web:1', ...optional('.env') };
+  file('sub/compose.yaml', stringify({ services: { included: other } }));
+  file('sub/base.yaml', stringify({ services: { base: other } }));
+  const services = {
+    web: { ...other, ...optional('web.local.env') },
+    nested: { ...other, ...optional('sub/.env') },
+    extended: { extends: { file: 'sub/base.yaml', service: 'base' } },
+    all: { ...other, ...optional('./sub/../.env') },
+  };
+  compose({}, { include: ['sub/compose.yaml'], services });
+  for (const deploy of [apply, applyCommit]) {
+    await deploy();
+    const all = [...chain.view().services.values()].map((one) => [one.name, one.env]);
+    expect(Object.fromEntries(all)).toEqual({
+      'shop-web': {},
+      'shop-nested': {},
+      'shop-extended': {},
+      'shop-included': {},
+      'shop-all': shared,
+    });
+  }
+});
+
+test('a missing required env_file is an error until it is stored, and then gives only its own values', async () => {
+  await storeShared();
+  compose({ env_file: 'web.env' });
+  const command = 'project set-variables shop --service shop-web --from-file';
+  for (const said of [await apply('', false), await applyCommit(false)])
+    expect(said).toContain(`trellis ${command} web.env`);
+  file('copy', 'DB_PASSWORD=zq2\nLEVEL=1');
+  const version = password();
+  await run(`${command} ${dir}/copy`);
+  const own = { DB_PASSWORD: '{{secret.shop.shop-web.DB_PASSWORD}}', LEVEL: '1' };
+  for (const deploy of [applyCommit, applyCommit, apply]) {
+    await deploy();
+    expect([env(), password()]).toEqual([own, version]);
+  }
+  compose({ env_file: ['web.env', 'new.env'] });
+  expect(await applyCommit(false)).toContain('new.env: no such file');
+});
+
+test('a missing env_file gets the variables of the project that are known to be its own', async () => {
+  await storeShared();
+  await chain.call('project/set-variables', {
+    source: 'shop',
+    envFile: 'a.env',
+    variables: [{ name: 'A', value: '1' }],
+  });
+  file('b.env.example', 'B=\nUNUSED=');
+  file('c.env', 'C=file\nD=file');
+  compose({ env_file: 'c.env' });
+  await apply();
+  rmSync(join(dir, 'c.env'));
+  compose({ env_file: ['a.env', 'b.env', 'c.env'] });
+  await run('project set-variables shop B=2 C=3');
+  expect(await apply('', false)).toContain('c.env: no such file');
+  await run('project set-variables shop D=4');
+  await apply();
+  expect(env()).toEqual({ A: '1', B: '2', C: '3', D: '4' });
+});
+
+/** Leaves the service with all stored variables, as 0.4.0 did for a missing file. */
+async function deployLeaked(record: readonly string[] | null): Promise<void> {
+  await storeShared();
+  file('web.env', 'A=1');
+  compose({ env_file: ['.env', 'web.env'] });
+  await apply();
+  rmSync(join(dir, 'web.env'));
+  write(projectSettingPut('shop', ['fromEnvFiles'], record));
+}
+
+test.each([
+  { record: null, flags: '--keep-secrets', kept: { A: '1' } },
+  { record: ['shop-web A ./web.env'], flags: '--keep-secrets', kept: { A: '1' } },
+  { record: null, flags: '--keep-secrets --project shop --confine DIR', kept: {} },
+  { record: [], flags: '', kept: {} },
+])('takes back what an optional env_file has leaked, and says so: %j', async (one) => {
+  await deployLeaked(one.record);
+  compose(optional('web.env'));
+  expect(await apply(one.flags.replace('DIR', dir))).toContain(
+    'shop-web no longer gets stored variables that its files do not name: DB_PASSWORD and MODE',
+  );
+  expect(env()).toEqual(one.kept);
+});
+
+test('does not guess which stored variables of a running service belong to its required env_file', async () => {
+  await deployLeaked(['shop-web A ./web.env']);
+  compose({ env_file: 'web.env' });
+  expect(await applyCommit(false)).toContain('--service shop-web --from-file web.env');
+  file('copy', 'A=1\nMODE=slow');
+  await run(`project set-variables shop --service shop-web --from-file ${dir}/copy`);
+  await applyCommit();
+  expect(env()).toEqual({ A: '1', MODE: 'slow' });
+});
+
+test('--keep-secrets does not keep a secret that the service no longer names', async () => {
+  compose({ environment: { API_TOKEN: 'zq1' } });
+  await apply();
+  compose({});
+  await apply('--keep-secrets');
+  expect(env()).toEqual({});
 });
 
 test('stored variables override the files, which the plan says, and viewers see no values', async () => {
