@@ -9,6 +9,7 @@ import { hasHostPreference } from './kinds/placement.ts';
 import { type Service, type Storage, policies } from './objects.ts';
 import { pathsOverlap } from './storage-path.ts';
 import { isSameValue } from './same-value.ts';
+import { isProjectStorage } from './projects/ownership.ts';
 
 export interface ExclusiveError {
   readonly object: { readonly kind: 'service' | 'storage'; readonly name: string };
@@ -48,7 +49,8 @@ export function hasDetachedMounts(
   { follows, mounts, keeps, source }: Service,
   storage: ReadonlyMap<string, Storage>,
 ): boolean {
-  if (follows !== undefined || storage.get(source)?.source !== source) return false;
+  const own = storage.get(source);
+  if (follows !== undefined || own === undefined || !isProjectStorage(own)) return false;
   return Object.keys({ ...mounts, ...keeps }).length > 0;
 }
 

@@ -1,6 +1,7 @@
 /** Says which hosts keep a copy of a replicated storage, according to a plan. See ADR 58. */
 import type { HostId } from './ids.ts';
 import type { Storage } from './objects.ts';
+import { isProjectStorage } from './projects/ownership.ts';
 
 export const standbysDefault = 2;
 /** The copies on a host that has been dead for this long are replaced. */
@@ -29,9 +30,11 @@ export function wantedStandbys(
   storage: Pick<Storage, 'id' | 'name' | 'source' | 'standbys'>,
   inputs: WithReplicaHosts,
 ): number {
-  const { id, name, source, standbys } = storage;
+  const { id, standbys } = storage;
   if (standbys !== undefined) return standbys === 'all' ? Infinity : standbys;
-  return name === source && inputs.replicaHosts?.[id] !== undefined ? standbysDefault : Infinity;
+  return isProjectStorage(storage) && inputs.replicaHosts?.[id] !== undefined
+    ? standbysDefault
+    : Infinity;
 }
 
 /** Whether the plan lets a host of the storage's role keep a copy. */

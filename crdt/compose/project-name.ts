@@ -9,20 +9,6 @@ import type { Variables } from './variables.ts';
 export const projectsDir = '/srv/trellis';
 
 /**
- * Whether a service came from a Compose file. Such services are recognized by being tied to the storage that is named
- * after their project.
- */
-export function isComposeService({
-  source,
-  follows,
-}: {
-  readonly source: string;
-  readonly follows?: string | undefined;
-}): boolean {
-  return follows !== undefined && follows === source;
-}
-
-/**
  * Returns a service's cluster-wide name, such as 'shop-db' for service `db` of project shop. The prefix keeps projects
  * apart.
  */

@@ -35,6 +35,7 @@ import type { ApplyResult, ChangeSummary, FieldChange, StaleField } from './appl
 import { editMessage } from './edit-message.ts';
 import { addressPuts, numberPuts } from './number-allocation.ts';
 import { compareText } from '../codec.ts';
+import { isComposeProject } from '../projects/project.ts';
 
 /**
  * The path of the service field that lists which other fields a rollback has changed since the service's file was
@@ -292,7 +293,7 @@ class EditBuilder {
     const wasChanged = changedSince(kind, applied, now);
     const isSetting = (pointer: string): boolean =>
       kind === 'site'
-        ? owner === commandSource && current.view.storage.get(source)?.source === source
+        ? owner === commandSource && isComposeProject(current.view, source)
         : this.#inputs.replacesBackup === true && pointer.startsWith('/backup/');
     const isChanged = (pointer: string): boolean => !isSetting(pointer) && wasChanged(pointer);
     const rolledBack = now.get(rolledBackPointer) ?? null;

@@ -6,6 +6,7 @@
 import type { HostId } from '../ids.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import type { EnvView } from '../model.ts';
+import { isComposeProject } from '../projects/project.ts';
 
 export interface ProjectOrigin {
   readonly host: HostId;
@@ -48,5 +49,5 @@ export function localVariables(view: EnvView, service: string): readonly string[
   if (Array.isArray(names)) return names.map(String);
   // Earlier releases did not record this, so any variable of their projects may be local.
   const { source = '', env = {} } = view.services.get(service) ?? {};
-  return view.storage.get(source)?.source === source ? Object.keys(env) : [];
+  return isComposeProject(view, source) ? Object.keys(env) : [];
 }

@@ -9,6 +9,7 @@ import type { PlanInputs } from '../plan.ts';
 import { isSameValue } from '../same-value.ts';
 import { isProjectStorage } from './ownership.ts';
 import { usesAmong, type ProjectUser } from './users.ts';
+import { commandSource } from '../kinds/object.ts';
 
 /**
  * A Compose project, or the services of a desired-state file. The services that commands have created form one as well,
@@ -22,6 +23,8 @@ export interface Project {
   readonly services: readonly Service[];
   /** The sites that lead to the services, whichever file or command defined them. */
   readonly sites: readonly ObjectOf<'site'>[];
+  /** The objects that the project's files define, without those that commands have added. */
+  readonly declared: { readonly [K in (typeof declaredKinds)[number]]: readonly ObjectOf<K>[] };
   /** The secrets named PROJECT.NAME. */
   readonly secrets: readonly ObjectOf<'secret'>[];
   /** The services' images that are stored in the cluster. */
@@ -35,7 +38,9 @@ export interface Project {
   readonly uses: readonly string[];
 }
 
-export type Configuration = EnvView | PlanInputs;
+export const declaredKinds = ['service', 'storage', 'site'] as const;
+
+type Configuration = EnvView | PlanInputs;
 type Projects = ReadonlyMap<string, Project>;
 
 const derived = new WeakMap<Configuration, Projects>();
@@ -53,7 +58,23 @@ export function ownerOf(configuration: Configuration, { source }: Pick<Named, 's
 
 /** Returns all projects by name, sorted. A project with only a repository or variables has no services yet. */
 export function projectsOf(configuration: Configuration): Projects {
-  return derived.getOrInsertComputed(configuration, derive);
+  if (!derived.has(configuration)) derived.set(configuration, derive(configuration));
+  return derived.get(configuration)!;
+}
+
+/** Returns the projects and files that have services, sorted. Services that commands have created belong to none. */
+export function deployedProjects(configuration: Configuration): readonly Project[] {
+  return [...projectsOf(configuration).values()].filter(
+    ({ name, services }) => services.length > 0 && name !== '' && name !== commandSource,
+  );
+}
+
+export function isComposeProject(configuration: Configuration, name: string): boolean {
+  return projectOf(configuration, name).storage !== null;
+}
+
+export function hasServices(configuration: Configuration, name: string): boolean {
+  return projectOf(configuration, name).services.length > 0;
 }
 
 /** Lets the projects that are the same in `next` keep the identity that they have in `previous`. */
@@ -65,9 +86,10 @@ export function inheritProjects(next: Configuration, previous: Configuration): v
 function derive(configuration: Configuration): Projects {
   const view: Partial<EnvView> = 'problems' in configuration ? configuration : {};
   const all = [...configuration.services.values()];
-  const services = Map.groupBy(all, ({ source }) => source);
+  const services = bySource(all);
   const owners = new Map(all.map(({ name, source }) => [name, source]));
-  const storage = Map.groupBy(listOf(configuration.storage).filter(isProjectStorage), nameOf);
+  const storage = bySource(listOf(configuration.storage));
+  const declaredSites = bySource(listOf(configuration.sites));
   const sites = Map.groupBy(listOf(configuration.sites), ({ service }) => owners.get(service));
   const secrets = Map.groupBy(
     listOf(configuration.secrets),
@@ -75,7 +97,7 @@ function derive(configuration: Configuration): Projects {
   );
   const images = new Map(listOf(configuration.images).map((one) => [one.reference, one]));
   const { users, uses } = usesAmong(all);
-  const named = [services, storage, view.gitProjects, view.projectSettings];
+  const named = [services, storage, declaredSites, view.gitProjects, view.projectSettings];
   const names = new Set(named.flatMap((map) => [...(map?.keys() ?? [])]));
   const earlier = inherited.get(configuration);
   inherited.delete(configuration);
@@ -84,9 +106,14 @@ function derive(configuration: Configuration): Projects {
       const own = services.get(name) ?? [];
       const project: Project = {
         name,
-        storage: storage.get(name)?.[0] ?? null,
+        storage: storage.get(name)?.find(isProjectStorage) ?? null,
         services: own,
         sites: sites.get(name) ?? [],
+        declared: {
+          service: own,
+          storage: storage.get(name) ?? [],
+          site: declaredSites.get(name) ?? [],
+        },
         secrets: secrets.get(name) ?? [],
         images: [...new Set(own.flatMap(({ image }) => images.get(image) ?? []))],
         settings: settingsOf(view, name),
@@ -112,13 +139,21 @@ function isSameProject(a: Project, b: Project): boolean {
 
 function emptyProject(name: string): Project {
   const lists = { services: [], sites: [], secrets: [], images: [], users: [], uses: [] };
-  return { name, storage: null, ...lists, settings: settingsOf({}, name), repository: undefined };
+  const declared = { service: [], storage: [], site: [] };
+  return {
+    name,
+    storage: null,
+    declared,
+    ...lists,
+    settings: settingsOf({}, name),
+    repository: undefined,
+  };
 }
 
 function listOf<T>(objects: { values(): Iterable<T> } | undefined): readonly T[] {
   return [...(objects?.values() ?? [])];
 }
 
-function nameOf({ name }: Named): string {
-  return name;
+function bySource<T extends Named>(objects: readonly T[]): ReadonlyMap<string, readonly T[]> {
+  return Map.groupBy(objects, ({ source }) => source);
 }

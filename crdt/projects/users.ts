@@ -37,14 +37,20 @@ export function usesAmong(services: readonly Service[]): Uses {
       used.delete(service.source);
       return [...used].map((project) => ({ service, project }));
     });
-  const users = new Map<string, ProjectUser[]>();
-  const uses = new Map<string, string[]>();
-  const byProject = Map.groupBy(pairs, ({ project }) => project);
-  for (const used of [...byProject.keys()].toSorted(compareText))
-    for (const [project, own] of Map.groupBy(byProject.get(used)!, (one) => one.service.source)) {
-      users.getOrInsert(used, []).push({ project, services: own.map((one) => one.service.name) });
-      uses.getOrInsert(project, []).push(used);
-    }
+  const users = groupsOf(
+    pairs,
+    ({ project }) => project,
+    (own) =>
+      [...Map.groupBy(own, ({ service }) => service.source)].map(([project, all]) => ({
+        project,
+        services: all.map(({ service }) => service.name),
+      })),
+  );
+  const uses = groupsOf(
+    pairs,
+    ({ service }) => service.source,
+    (own) => [...new Set(own.map(({ project }) => project))].toSorted(compareText),
+  );
   return { users, uses };
 }
 
@@ -53,14 +59,23 @@ export function usesAmong(services: readonly Service[]): Uses {
  * own belongs to every project on it, because the configuration does not say which of them declared it as external.
  */
 function networkProviders(services: readonly Service[]): ReadonlyMap<string, readonly string[]> {
-  const members = new Map<string, Set<string>>();
-  for (const { source, networks = {} } of services)
-    for (const network of Object.keys(networks))
-      members.getOrInsert(network, new Set()).add(source);
-  return new Map(
-    members.entries().map(([network, projects]) => {
-      const owner = [...projects].find((project) => network.startsWith(`${project}.`));
-      return [network, owner === undefined ? [...projects] : [owner]];
-    }),
+  const members = services.flatMap(({ source, networks = {} }) =>
+    Object.keys(networks).map((network) => ({ network, source })),
   );
+  return groupsOf(
+    members,
+    ({ network }) => network,
+    (all) => {
+      const owner = all.find(({ network, source }) => network.startsWith(`${source}.`));
+      return owner === undefined ? [...new Set(all.map(({ source }) => source))] : [owner.source];
+    },
+  );
+}
+
+function groupsOf<Item, Value>(
+  items: readonly Item[],
+  keyOf: (item: Item) => string,
+  valueOf: (group: readonly Item[]) => Value,
+): ReadonlyMap<string, Value> {
+  return new Map([...Map.groupBy(items, keyOf)].map(([key, group]) => [key, valueOf(group)]));
 }

@@ -9,7 +9,7 @@ import { assertMayInitialize, awaitingStorage, storageDataKey } from '../storage
 import type { Outcome } from './answers.ts';
 import type commands from './commands.ts';
 import { copyInUse, requireSpace } from './copy.ts';
-import { isCommitted, journalKey, type Entry, type Journal, servicesOf } from './journal.ts';
+import { isCommitted, journalKey, type Entry, type Journal } from './journal.ts';
 import { containerIds, docker, inspectContainers, nameOf, stopOriginals } from './originals.ts';
 import { readFiles, type ProjectFiles } from './project-files.ts';
 import { assertUnshared, survey, type Survey } from './survey.ts';
@@ -17,6 +17,7 @@ import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { beginLeaf } from '../../crdt/kinds/storage.ts';
 import { shellQuote } from '../../crdt/text.ts';
+import { projectOf, hasServices } from '../../crdt/projects/project.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { detached } from './import-dir.ts';
 import { directoriesOnHost, pinningPaths } from './mounts.ts';
@@ -59,7 +60,7 @@ export async function adopt(
   if (!given.dryRun) await journal.settle(project);
   const phase = journal.find(project)?.phase;
   const isResumed = (phase === 'copying' || phase === 'switching') && !isCommitted(node, project);
-  if (!isResumed && (node.envView().storage.has(project) || servicesOf(node, project).length > 0))
+  if (!isResumed && (node.envView().storage.has(project) || hasServices(node.envView(), project)))
     refuse(`${project} already exists in Trellis`, `see \`trellis ps --project ${project}\``);
   const found = await survey(context, { ...given, name, project });
   const { files, sources, originals, losses } = found;
@@ -292,8 +293,11 @@ async function undo(
   const hasProxy = (await inspectContainers()).some(
     (one) => isProxy(one) && !one.State.Running && entry.originals.some(({ id }) => id === one.Id),
   );
-  const sites = [...node.envView().sites.values()];
-  const site = sites.find(({ source }) => source !== project);
+  const own = projectOf(node.envView(), project).declared.site;
+  const site = node
+    .envView()
+    .sites.values()
+    .find(({ id }) => own.every((one) => one.id !== id));
   if (hasProxy && site !== undefined)
     refuse(
       `the original reverse proxy needs the ports of site ${site.name}`,
@@ -301,7 +305,7 @@ async function undo(
     );
   const plan = [
     `remove ${project} from Trellis`,
-    ...(!hasProxy && sites.some(({ source }) => source === project)
+    ...(!hasProxy && own.length > 0
       ? [
           'remove its sites; its reverse proxy stays stopped until you undo the adoption that replaced it',
         ]

@@ -9,7 +9,7 @@ import { Journal, journalKey } from './journal.ts';
 import { importableDirectories } from './mounts.ts';
 import { composeLabel, composeProjects, inspectContainers } from './originals.ts';
 import { handle } from '../../daemon/operations/handle.ts';
-import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
+import { findProject } from '../../daemon/operations/projects/find-project.ts';
 
 export default definePlugin({
   operations: (tools) => [
@@ -35,7 +35,7 @@ export default definePlugin({
       (await import('./import-dir.ts')).importDirectories(context, given),
     ),
     handle(commands['project host-dirs'], (context, given) => {
-      const services = servicesOfProject(nodeOf(context, given), given.project);
+      const { services } = findProject(nodeOf(context, given), given.project);
       return { pinning: importableDirectories(services), imported: importedDirectories(services) };
     }),
     handle(commands['project copy-dir'], {

@@ -30,9 +30,9 @@ import type { HostTools } from '../../daemon/operations/tools.ts';
 import type { ParamsOf } from '../../daemon/operations/handle.ts';
 import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
 import { activeRollouts } from '../../daemon/health/services/rollout-progress.ts';
-import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
 import { findStorage } from '../../daemon/health/state/replicas.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
+import { findProject } from '../../daemon/operations/projects/find-project.ts';
 
 export async function eject(
   context: OperationContext,
@@ -40,7 +40,7 @@ export async function eject(
   { project, directory, dryRun }: ParamsOf<typeof commands.eject>,
 ): Promise<Outcome> {
   const node = nodeOf(context);
-  const [services, storage] = [servicesOfProject(node, project), findStorage(node, project)];
+  const [{ services }, storage] = [findProject(node, project), findStorage(node, project)];
   assertPrimary(node, storage);
   if (isApprovalOn(node))
     refuse('`eject` cannot wait for approval', 'turn approval off for its duration');

@@ -2,6 +2,7 @@
 import { directoryContaining, importedDirectories } from '../../crdt/compose/imported-paths.ts';
 import { segmentsOf } from '../../crdt/document/leaves.ts';
 import { shellQuote } from '../../crdt/text.ts';
+import { ownerOf } from '../../crdt/projects/project.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
@@ -15,10 +16,12 @@ export default defineHooks({
     );
     if (!addsPath || context.editing?.call === 'project/import-dir') return edit;
     const node = nodeOf(context);
-    const before = Map.groupBy(node.envView().services.values(), ({ source }) => source);
     for (const { service, path } of bindMounts([...viewAfter(node, edit.puts).services.values()])) {
       const { name, source } = service;
-      const directory = directoryContaining(importedDirectories(before.get(source) ?? []), path);
+      const directory = directoryContaining(
+        importedDirectories(ownerOf(node.envView(), service).services),
+        path,
+      );
       if (directory !== undefined)
         refuse(
           `${name} would mount ${path} of the host, which is outdated since ${source} imported ${directory}`,

@@ -5,7 +5,6 @@ import {
   importedPart,
 } from '../../crdt/compose/imported-paths.ts';
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
-import { objectsOf } from '../../crdt/kinds/kinds.ts';
 import { areEquivalent } from '../../crdt/kinds/object.ts';
 import { hex } from '../../crdt/ids.ts';
 import { placementDefault } from '../../crdt/kinds/placement.ts';
@@ -14,6 +13,7 @@ import type { HostView } from '../../crdt/model.ts';
 import type { Service, Storage } from '../../crdt/objects.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { shellQuote } from '../../crdt/text.ts';
+import { projectOf, declaredKinds } from '../../crdt/projects/project.ts';
 import { refuse, reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { formatBytes } from '../../daemon/base/sizes.ts';
@@ -35,8 +35,8 @@ import { waitForServices } from '../../daemon/operations/services/waiting.ts';
 import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
 import { callOf } from '../../daemon/commands/call.ts';
 import { runOn } from '../../daemon/operations/find-host.ts';
-import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
 import { findStorage } from '../../daemon/health/state/replicas.ts';
+import { findProject } from '../../daemon/operations/projects/find-project.ts';
 
 interface Import {
   readonly storage: Storage;
@@ -62,7 +62,7 @@ export async function importDirectories(
   given: ImportRequest & { readonly dryRun: boolean },
 ): Promise<Outcome> {
   const [node, { project, undo }] = [nodeOf(context), given];
-  const [services, storage] = [servicesOfProject(node, project), findStorage(node, project)];
+  const [{ services }, storage] = [findProject(node, project), findStorage(node, project)];
   if (isApprovalOn(node))
     refuse('an import cannot wait for approval', 'turn approval off for its duration');
   const [host] = primariesOf(node, storage);
@@ -91,10 +91,11 @@ export async function importDirectories(
 /** Whether nobody has changed the project since its last `apply`. The next one must still notice such changes. */
 function isAsApplied(node: NodeApi, project: string): boolean {
   const [now, last] = [node.reader(envDoc(node)), node.readerAtLastApply(envDoc(node), project)];
-  return (['service', 'storage', 'site'] as const).every((kind) =>
-    [...objectsOf(node.envView(), kind).values()]
-      .filter(({ source }) => source === project)
-      .every(({ id }) => last !== null && areEquivalent(kind, last.leaves(id), now.leaves(id))),
+  const { declared } = projectOf(node.envView(), project);
+  return declaredKinds.every((kind) =>
+    declared[kind].every(
+      ({ id }) => last !== null && areEquivalent(kind, last.leaves(id), now.leaves(id)),
+    ),
   );
 }
 

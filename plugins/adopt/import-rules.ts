@@ -16,6 +16,7 @@ import { isPinnedAway } from '../../crdt/kinds/placement.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { isSystemPath } from '../../crdt/privileges/host-paths.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 import { refuse } from '../../daemon/base/errors.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
 import { orNull } from '../../daemon/base/system-calls.ts';
@@ -116,9 +117,10 @@ export function assertOnlyUser(
   paths: readonly string[],
 ): void {
   const { services, storage } = node.envView();
+  const own = new Set(projectOf(node.envView(), project).services.map(({ name }) => name));
   const others = [...services.values()].filter(
-    ({ source, follows = '', placement }) =>
-      source !== project && !isPinnedAway(storage.get(follows)?.placement ?? placement, host),
+    ({ name, follows = '', placement }) =>
+      !own.has(name) && !isPinnedAway(storage.get(follows)?.placement ?? placement, host),
   );
   for (const { service, path } of bindMounts(others))
     if (isHostSpecific(path) && paths.some((one) => pathsOverlap(one, path)))

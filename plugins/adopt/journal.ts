@@ -19,6 +19,7 @@ import { containerIds, originalShape, startOriginals } from './originals.ts';
 import { statOf, writeByRename } from '../shared/managed-file.ts';
 import { oneAtATime } from '../../daemon/base/one-at-a-time.ts';
 import type { Service } from '../../crdt/objects.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { instanceRows } from '../../daemon/health/state/host-rows.ts';
 
@@ -48,7 +49,7 @@ const journalState = defineState({
 export const journalKey: PluginKey<Journal> = 'adoptions';
 
 export function servicesOf(node: NodeApi, project: string): readonly Service[] {
-  return [...node.envView().services.values()].filter(({ source }) => source === project);
+  return projectOf(node.envView(), project).services;
 }
 
 /** A large edit is saved in parts, and the last one initializes the storage. */

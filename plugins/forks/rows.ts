@@ -6,10 +6,13 @@ import type { ForkRow, ForkSettingsRow } from './answers.ts';
 import { forksTopic, type ForkReport } from './fact.ts';
 import { previewSource } from './preview-names.ts';
 import { copyName, forksOf, maySiteServe, relayKey, verificationRow } from './service.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 
 export function sitesOf(node: NodeApi, project: string): ReturnType<typeof sitesOfForks> {
   const inputs = node.committedPlan()?.inputs;
-  return (inputs ? sitesOfForks(inputs) : []).filter(({ service }) => service.source === project);
+  if (inputs === undefined) return [];
+  const { sites } = projectOf(inputs, project);
+  return sitesOfForks(inputs).filter(({ site }) => sites.some(({ id }) => id === site.id));
 }
 
 export function forkRow(node: NodeApi, fork: ForkReport, host: string): ForkRow {

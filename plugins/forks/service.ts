@@ -7,6 +7,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import type { VerificationRow } from './answers.ts';
 import { forksTopic, type ForkInfo, type ForkReport, type Verification } from './fact.ts';
 import { type InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import { serviceKey } from '../../crdt/projects/ownership.ts';
 
 export type { VerificationRow } from './answers.ts';
 
@@ -29,14 +30,9 @@ export function liveForks(node: NodeApi): readonly HostedFork[] {
   return forksOf(node).filter(({ state }) => state !== 'removed');
 }
 
-/** Returns a service's name in its Compose file. */
-export function keyOf(project: string, service: string): string {
-  return service.startsWith(`${project}-`) ? service.slice(project.length + 1) : service;
-}
-
 /** Returns the name by which commands reach a service's copy. */
 export function copyName({ name, source }: ForkInfo, service: string): string {
-  return clusterName(name, keyOf(source, service));
+  return clusterName(name, serviceKey(source, service));
 }
 
 /** Lists the containers of a host's forks, under the names by which commands reach them. A real service keeps its name. */

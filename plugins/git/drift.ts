@@ -1,7 +1,6 @@
 /** Detects changes to a Git project that were made by other means and that a deployment would overwrite. */
 import { encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
-import { objectsOf } from '../../crdt/kinds/kinds.ts';
 import { objectInFile } from '../../crdt/kinds/object.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import { projectSettingsLevel, settingsOf } from '../../crdt/file/project-settings.ts';
@@ -9,6 +8,7 @@ import { levelOf } from '../../crdt/levels.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
+import { projectOf, declaredKinds } from '../../crdt/projects/project.ts';
 import type { GitProject, GitRecord } from './schema.ts';
 import { randomToken } from '../../daemon/trust/text-forms.ts';
 import { systemCrypto } from '../../daemon/base/crypto.ts';
@@ -21,14 +21,12 @@ export function isBuiltImage(project: string, image: string): boolean {
 export function fingerprintOf(view: EnvView, project: string): readonly string[] {
   const line = (what: string, value: unknown): string =>
     `${what} ${hex(systemCrypto.sha256(encode(JSON.parse(JSON.stringify(value))))).slice(0, 12)}`;
-  const objects = (['service', 'storage', 'site'] as const).flatMap((kind) =>
-    [...objectsOf(view, kind).values()]
-      .filter(({ source }) => source === project)
-      .map((one) => {
-        const isBuilt = 'image' in one && isBuiltImage(project, one.image);
-        const image = isBuilt ? view.images.get(one.image)?.imageId : null;
-        return line(`${kind} ${one.name}`, { ...objectInFile(kind, one), imageVersion: image });
-      }),
+  const objects = declaredKinds.flatMap((kind) =>
+    projectOf(view, project).declared[kind].map((one) => {
+      const isBuilt = 'image' in one && isBuiltImage(project, one.image);
+      const image = isBuilt ? view.images.get(one.image)?.imageId : null;
+      return line(`${kind} ${one.name}`, { ...objectInFile(kind, one), imageVersion: image });
+    }),
   );
   return objects.toSorted();
 }
@@ -80,8 +78,7 @@ export function recordOfSetting(
 function isSetting(call: string, project: string, { before, after }: Views): boolean {
   // The unchanged Compose file deploys to the same result after an import, and after a site has taken over a port.
   if (call === 'project/import-dir') return true;
-  const own = ({ sites }: EnvView) =>
-    [...sites.values()].filter(({ source }) => source === project);
+  const own = (view: EnvView) => projectOf(view, project).declared.site;
   if (call === 'site/add') return isSameValue(own(before), own(after));
   if (call === 'project/set-variables') return levelOf(after.needs) >= projectSettingsLevel;
   const [was, is] = [before.storage.get(project), after.storage.get(project)];

@@ -1,6 +1,7 @@
 /** Records a commit in the edit that deploys it, pauses after a rollback, and reports what stops deployments. */
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 import { ClusterError } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
@@ -44,9 +45,8 @@ function siteRecord(
   git: GitProject,
 ): Partial<GitRecord> {
   if (git.site === null || context.editing?.call !== 'site/add') return {};
-  const { sites, services } = viewAfter(nodeOf(context), puts);
-  const own = sites.values().filter(({ service }) => services.get(service)?.source === git.project);
-  return own.some((one) => puts.some(({ object }) => object === one.id)) ? { site: null } : {};
+  const { sites } = projectOf(viewAfter(nodeOf(context), puts), git.project);
+  return sites.some((one) => puts.some(({ object }) => object === one.id)) ? { site: null } : {};
 }
 
 function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): Partial<GitRecord> {

@@ -23,6 +23,7 @@ import { randomToken } from '../../daemon/trust/text-forms.ts';
 import { BuildLog } from '../../daemon/operations/deployments/build-log.ts';
 import { openDeployment } from '../../daemon/operations/deployments/deployments.ts';
 import { type GitDirectories } from './read-repository.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 
 const retryMs = 10_000;
 const leaseWaitMs = 30_000;
@@ -175,9 +176,9 @@ export class Poller implements GitDirectories {
 
   /** A site cannot exist before its service. `hooks.ts` clears the record in the edit that adds it. */
   async #addSite(project: string): Promise<void> {
-    const { gitProjects: all, services } = this.#node.envView();
-    const [domain, service = '', port, tls] = all?.get(project)?.site ?? [];
-    if (domain === undefined || !services.values().some(({ source }) => source === project)) return;
+    const { repository, services } = projectOf(this.#node.envView(), project);
+    const [domain, service = '', port, tls] = repository?.site ?? [];
+    if (domain === undefined || services.length === 0) return;
     const { client } = await automationLogin(this.#context, operatorOf(this.#node, project));
     const site = { domain, service, tls, noWait: true, ...(port && { port }) };
     await client

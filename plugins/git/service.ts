@@ -1,6 +1,7 @@
 /** What the git plugin offers to previews, to catalogs of templates, and to the restore of a cluster. */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { EnvView } from '../../crdt/model.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 import { recordPuts } from './schema.ts';
 import { fingerprintOf, isBuiltImage } from './drift.ts';
 import { randomToken } from '../../daemon/trust/text-forms.ts';
@@ -27,9 +28,8 @@ export const gitProjects = {
 /** Requests a deployment of each project whose built images were not in the backup. Their absence is not drift. */
 export function rebuildPuts(view: EnvView): readonly LeafPut[] {
   return [...(view.gitProjects?.values() ?? [])].flatMap(({ project, fingerprint }) => {
-    const unbuilt = [...view.services.values()].filter(
-      ({ source, image }) =>
-        source === project && isBuiltImage(project, image) && !view.images.has(image),
+    const unbuilt = projectOf(view, project).services.filter(
+      ({ image }) => isBuiltImage(project, image) && !view.images.has(image),
     );
     if (unbuilt.length === 0 || fingerprint === null) return [];
     const isUnbuilt = (line: string): boolean =>

@@ -4,6 +4,7 @@ import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { recordOf, textOrNull } from '../../crdt/shapes.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 import { shortCommit, type GitRow } from './answers.ts';
 import { driftOf } from './drift.ts';
 import type { GitProject } from './schema.ts';
@@ -87,8 +88,8 @@ export function stallOf(node: NodeApi, { project }: GitProject): GitRow['problem
 
 /** Returns the state of a project whose last commit has not failed. */
 export function appliedState(node: NodeApi, project: string): 'deployed' | 'stopped' {
-  const services = node.envView().services.values();
-  return services.some((one) => one.source === project && !one.isEnabled) ? 'stopped' : 'deployed';
+  const { services } = projectOf(node.envView(), project);
+  return services.every(({ isEnabled }) => isEnabled) ? 'deployed' : 'stopped';
 }
 
 export function gitRow(node: NodeApi, project: string): GitRow {

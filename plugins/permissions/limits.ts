@@ -22,8 +22,9 @@ import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
 import { usableBlobs } from '../../daemon/operations/desired/uploads.ts';
 import { forbidden } from '../../daemon/operations/environments/access.ts';
 import { instancesOf } from '../../daemon/health/state/host-rows.ts';
-import { serviceNamed, servicesOfProject } from '../../daemon/operations/services/named-service.ts';
+import { serviceNamed } from '../../daemon/operations/services/named-service.ts';
 import { instancesOfForks } from '../forks/service.ts';
+import { findProject } from '../../daemon/operations/projects/find-project.ts';
 
 const planWaitMs = 5_000;
 
@@ -81,7 +82,7 @@ export class Limits {
     const names = [
       ...(project === undefined
         ? [typed ?? instance]
-        : servicesOfProject(this.node, project).map(({ name }) => name)),
+        : findProject(this.node, project).services.map(({ name }) => name)),
       ...[typed ?? []].flat(),
       ...running.flatMap((one) => ([typed, instance].includes(one.instance) ? one.service : [])),
     ];

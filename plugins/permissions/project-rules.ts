@@ -3,6 +3,7 @@ import { readSiteName } from '../../crdt/addresses/site-name.ts';
 import { importsDirectory } from '../../crdt/compose/imported-paths.ts';
 import { hostSpecificPaths } from '../../crdt/compose/pinning.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 import type { ProjectRule } from '../../daemon/operations/operation.ts';
 import { Limits } from './limits.ts';
 import type { AnswerTo, CallName, CallParams } from '../../daemon/commands/call.ts';
@@ -77,9 +78,7 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
   'project/ground': {
     check: (limits, params) => {
       limits.project(params.project);
-      const own = [...limits.node.envView().services.values()].filter(
-        (one) => one.source === params.project,
-      );
+      const own = projectOf(limits.node.envView(), params.project).services;
       for (const path of params.uses ?? [])
         limits.require(own.flatMap(hostSpecificPaths).includes(path), `use host path ${path}`);
     },
@@ -105,8 +104,8 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
   'image/find': {
     // An image's ID is enough to run it.
     filter: ({ scope, node }, answer) => {
-      const used = [...node.envView().services.values()]
-        .filter(({ source }) => scope.projects.includes(source))
+      const used = scope.projects
+        .flatMap((name) => projectOf(node.envView(), name).services)
         .map(({ image, imageVersion = image }) => imageVersion);
       const found = answer.found.map((one) => {
         const { image, at, volumes } = one;

@@ -18,6 +18,7 @@ import type { SpecOf } from '../../crdt/kinds/kinds.ts';
 import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import type { StorageSpec } from '../../crdt/kinds/storage.ts';
 import { awaitingRestore } from '../../crdt/restored-storage.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import {
   rememberedNumbers,
@@ -121,7 +122,7 @@ export function stopStartCommands(
   project: string,
   users: readonly string[],
 ): readonly [stops: readonly string[], starts: readonly string[]] {
-  const all = [...node.envView().services.values()].filter(({ source }) => source === project);
+  const all = projectOf(node.envView(), project).services;
   const isProject = all.length === users.length && all.every(({ name }) => users.includes(name));
   const stop = (what: string): string => `trellis ${what.replace(' ', ' stop ')} --wait`;
   const start = (what: string): string => `trellis ${what.replace(' ', ' start ')}`;

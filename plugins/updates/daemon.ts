@@ -1,6 +1,7 @@
 /** Reports new versions of images, and deploys them. */
 import commands from './commands.ts';
 import { isOnline } from '../../crdt/model.ts';
+import { isComposeProject } from '../../crdt/projects/project.ts';
 import { ClusterError, reasonOf } from '../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/process/plugin.ts';
@@ -70,8 +71,7 @@ async function configure(
   const name = automationName('updates', node.env, project);
   const window = parseWindowSetting(given.window ?? 'off') ?? '';
   const isKnown =
-    node.envView().storage.get(project)?.source === project ||
-    (off && node.envView().autoUpdates?.has(project));
+    isComposeProject(node.envView(), project) || (off && node.envView().autoUpdates?.has(project));
   if (!isKnown)
     throw new ClusterError('NOT_FOUND', {
       kind: 'Compose project',

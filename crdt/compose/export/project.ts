@@ -14,6 +14,7 @@ import { withEscapedDollars } from './extension.ts';
 import { objectsIn } from './objects.ts';
 import { composeService } from './service.ts';
 import { unlessEmpty, withoutUndefined, type DesiredFields } from '../reading.ts';
+import { serviceKey } from '../../projects/ownership.ts';
 
 export interface Exported {
   readonly project: string;
@@ -102,7 +103,7 @@ export function composeText(exported: Exported): string {
 function keyOf(project: string, { name, networks = {} }: Service): string {
   const [written = ''] = Object.values(networks)[0] ?? [];
   if (clusterName(project, written) === name) return written;
-  return name.startsWith(`${project}-`) ? name.slice(project.length + 1) : name;
+  return serviceKey(project, name);
 }
 
 /**

@@ -6,6 +6,7 @@ import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { isSystemPath } from '../../../crdt/privileges/host-paths.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import { isProjectStorage } from '../../../crdt/projects/ownership.ts';
 import { hostName } from '../state/lease-view.ts';
 import { replicationAdvice } from '../state/host-bound-services.ts';
 import { pinOf } from '../../plan/explain/lease-warnings.ts';
@@ -57,11 +58,6 @@ export function pinned({ services, storage }: LeaseSubject, host: string): Found
     ? declare
     : `to replicate the files, run \`${command.join(' ')}\`; ${declare}`;
   return { ...stays, text, remedy };
-}
-
-/** A Compose project has a storage with its own name. */
-export function isProjectStorage({ name, source }: Storage): boolean {
-  return name === source;
 }
 
 export function onOneHost(storage: Storage, host: string): Found {

@@ -3,11 +3,11 @@
  * alert, metric and page shows this result, and none has rules of its own. It uses only local data. See ADR 52.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
+import { projectsOf, deployedProjects } from '../../../crdt/projects/project.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { holderOf, type LeaseWorld } from '../state/lease-view.ts';
 import { leaseNameOfService, leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
@@ -56,20 +56,14 @@ export function protectionOf(
 /** Finds the projects with services that the committed plan lacks. No host would start those. */
 function unplannedIn({ world, inputs }: Scope): ReadonlyMap<string, Found> {
   const planned = new Set(inputs.services.map(({ id }) => id));
-  const missing = world.view.services
-    .values()
-    .filter(({ id, isEnabled }) => isEnabled && !planned.has(id));
-  return new Map(
-    [...Map.groupBy(missing, ({ source }) => source)].map(([project, services]) => [
-      project,
-      {
-        code: 'unplanned',
-        kind: 'known',
-        text: `is incomplete because the plan does not include ${listed(services.map(({ name }) => name))} yet`,
-        remedy: 'run `trellis plan`',
-      },
-    ]),
-  );
+  const found = new Map<string, Found>();
+  for (const { name, services } of projectsOf(world.view).values()) {
+    const missing = services.filter(({ id, isEnabled }) => isEnabled && !planned.has(id));
+    if (missing.length === 0) continue;
+    const text = `is incomplete because the plan does not include ${listed(missing.map((one) => one.name))} yet`;
+    found.set(name, { code: 'unplanned', kind: 'known', text, remedy: 'run `trellis plan`' });
+  }
+  return found;
 }
 
 function committed({ node }: LeaseWorld): NonNullable<ProtectionOptions['proposal']> | null {
@@ -96,12 +90,9 @@ interface Group {
 
 const groupsIn = memoized((inputs: PlanInputs): readonly Group[] => {
   const projects = new Map<string, Group>();
-  for (const service of inputs.services) {
-    const { source: name } = service;
-    if (name === '' || name === commandSource) continue;
-    if (!projects.has(name))
-      projects.set(name, { name, isStandalone: false, leases: [], services: [] });
-    if (service.isEnabled) projects.get(name)!.services.push(service);
+  for (const { name, services: all } of deployedProjects(inputs)) {
+    const services = all.filter(({ isEnabled }) => isEnabled);
+    projects.set(name, { name, isStandalone: false, leases: [], services });
   }
   const standalone: Group[] = [];
   for (const subject of leaseSubjects(inputs).values()) {

@@ -2,7 +2,6 @@
  * Pairs each instance that the plan requires for a service with the containers that hosts report for it, as input for
  * `conditions.ts`.
  */
-import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, Unplaceable } from '../../../crdt/plan.ts';
@@ -11,6 +10,7 @@ import { isJob } from '../../plan/render/render-settings.ts';
 import type { InstanceRow } from '../../answers/service.ts';
 import { type Evaluation, type SeenSlot, type AwaitedFiles, running } from './conditions.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
+import { isComposeService } from '../../../crdt/projects/ownership.ts';
 import { isRefused } from './start-failures.ts';
 import { isGone } from '../alerts/alert.ts';
 

@@ -12,6 +12,7 @@ import { VolumeData, tiesToHost } from '../../plan/data/volume-data.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { isProjectStorage } from '../../../crdt/projects/ownership.ts';
 
 export interface BoundWork {
   readonly role: string;
@@ -84,8 +85,8 @@ export function storageOfLease(
 export function replicationAdvice(storage: Storage | null): string {
   if (storage === null)
     return 'to make the data movable, put it in replicated storage with `follows` and `imageVolumes: true`';
-  const { name, source, isExclusive } = storage;
-  if (name === source && isExclusive)
+  const { name, isExclusive } = storage;
+  if (isProjectStorage(storage) && isExclusive)
     return 'to make the data movable, remove `copies: 0` from `x-trellis`';
   return `to make the data movable, replicate ${name} with \`driver: sync\` and \`exclusive: true\`, or set \`shared: true\` if all hosts mount the same directory`;
 }

@@ -3,7 +3,6 @@
  * status and reachability.
  */
 import { putSecretsAdvice } from '../../../crdt/files/secrets.ts';
-import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import { type HostFact, hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { type InstanceFact, instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -24,6 +23,7 @@ import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
+import { isComposeService } from '../../../crdt/projects/ownership.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { alertsOfAll, objectsOf } from '../alerts/alert.ts';
 import { definedFields } from '../../base/defined.ts';

@@ -5,6 +5,7 @@ import type { ObjectId } from '../../../crdt/ids.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
+import { isProjectStorage } from '../../../crdt/projects/ownership.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { rememberedNumbers, storageFactOf } from '../../exclusive/storage-facts.ts';
@@ -181,7 +182,7 @@ function stepsToUse(
   { host, name: dataName }: EarlierCopy,
   isFromGit: boolean,
 ): string {
-  const { name, role, driver, path, source } = storage;
+  const { name, role, driver, path } = storage;
   const retry = isFromGit ? `run \`trellis git sync ${name}\`` : 'apply again';
   if (!host.roles.includes(role))
     return `run \`trellis role add ${role} --host ${host.name}\` and ${retry}`;
@@ -190,7 +191,7 @@ function stepsToUse(
   if (dataName !== undefined)
     return `apply with \`--empty --init-on ${host.name}\`, and then run \`trellis storage restore ${name} ${dataName} --host ${host.name}\``;
   if (isPinnedElsewhere(storage, host))
-    return isFromGit || name !== source
+    return isFromGit || !isProjectStorage(storage)
       ? `let ${name} run on ${host.name} and ${retry}`
       : `apply with \`--init-on ${host.name}\``;
   return driver === 'sync'

@@ -12,6 +12,8 @@ import type { EnvView, HostView } from '../../../crdt/model.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import { isProjectStorage } from '../../../crdt/projects/ownership.ts';
+import { ownerOf } from '../../../crdt/projects/project.ts';
 import { formatBytes } from '../../base/sizes.ts';
 import { systemCrypto } from '../../base/crypto.ts';
 import { reasonOf } from '../../base/errors.ts';
@@ -27,7 +29,6 @@ import { declaredVolumes, volumesOnHosts } from '../images/image-config.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import type { DataSize } from '../../answers/deployment.ts';
-import { isProject } from './deployments.ts';
 import {
   dataDirectoryOf,
   dataVariable,
@@ -61,7 +62,7 @@ export async function dataChangesOf(
   if (ownPreviews.test(context.editing?.call ?? '')) return [];
   const node = nodeOf(context);
   const now = viewAfter(node, puts);
-  const projects = [...now.storage.values()].filter(({ name }) => isProject(now, name));
+  const projects = [...now.storage.values()].filter(isProjectStorage);
   const was = viewWithRemoved(node, projects);
   const saved = await changesBetween(context, was, now, [...was.services.values()]);
   const { view, services } = rolledBackVersions(node, was, now);
@@ -105,9 +106,8 @@ async function changesBetween(
   services: readonly Service[],
 ): Promise<readonly DataChange[]> {
   const node = nodeOf(context);
-  const sources = new Set([...now.services.values()].map(({ source }) => source));
   const names = services
-    .filter((one) => sources.has(one.source) && isChanged(was, now, one.name))
+    .filter((one) => ownerOf(now, one).services.length > 0 && isChanged(was, now, one.name))
     .map(({ name }) => name);
   if (names.length === 0) return [];
   const [before, after] = await sidesOf(context, was, now, names);

@@ -1,5 +1,6 @@
 /** Describes deployments for `trellis project deployments`. */
 import type { Deployment } from '../../../crdt/deployment-records.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { serviceStatuses } from '../../health/services/service-rows.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -67,10 +68,7 @@ export function deploymentRow(node: NodeApi, deployment: Deployment, nowMs: numb
   ].join('; ');
   const isStopped =
     lastApplied(node, project)?.id === deployment.id &&
-    node
-      .envView()
-      .services.values()
-      .some(({ source, isEnabled }) => source === project && !isEnabled);
+    projectOf(node.envView(), project).services.some(({ isEnabled }) => !isEnabled);
   const todos: Partial<Record<State, string>> = {
     held: `to deploy it, run \`${confirmCommand(project)}\``,
     unstable: `to undo it, run \`${rollbackCommand(deployment)}\``,

@@ -4,6 +4,7 @@ import { instancesTopic, type InstanceFact } from '../../../crdt/facts/instances
 import { ownSecretPrefix } from '../../../crdt/files/secrets.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { isOnline, type EnvView } from '../../../crdt/model.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { storageFactsOf } from '../../exclusive/storage-facts.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
@@ -16,14 +17,6 @@ const watchedMs = 600_000;
 const cacheOf = memoized((_view: EnvView) => new Map<string, readonly Deployment[]>());
 /** The IDs of the deployments that this host has seen to be unstable. */
 const seenUnstable = memoized((_node: NodeApi) => new Map<string, string>());
-
-export function isProject({ storage }: EnvView, name: string): boolean {
-  return storage.get(name)?.source === name;
-}
-
-export function hasServices({ services }: EnvView, project: string): boolean {
-  return services.values().some(({ source }) => source === project);
-}
 
 /** Whether the caller is the token with which Git or automatic updates deploy a project. */
 export function isAutomation({ node, caller }: OperationContext): boolean {
@@ -84,13 +77,8 @@ export function snapshotOf(node: NodeApi, deployment: Deployment): string | null
 /** Says how to return to the data from before a deployment. Null without a snapshot, or if the project mounts no data. */
 export function dataAdvice(node: NodeApi, deployment: Deployment): string | null {
   const snapshot = snapshotOf(node, deployment);
-  const { services } = node.envView();
-  const hasData = services
-    .values()
-    .some(
-      (one) =>
-        one.source === deployment.project && (one.keeps !== undefined || hasWritableData(one)),
-    );
+  const { services } = projectOf(node.envView(), deployment.project);
+  const hasData = services.some((one) => one.keeps !== undefined || hasWritableData(one));
   return snapshot !== null && hasData ? restoreAdvice(deployment, snapshot) : null;
 }
 

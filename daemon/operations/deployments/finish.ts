@@ -1,6 +1,7 @@
 /** Waits for the outcome of a deployment, undoes an unattended one that fails, and records the result. */
 import { appliedIn, isProgress, type Deployment } from '../../../crdt/deployment-records.ts';
 import type { EnvView } from '../../../crdt/model.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { waitMsMax } from '../../commands/flags.ts';
 import { asClusterError, ClusterError, reasonOf } from '../../base/errors.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
@@ -105,11 +106,12 @@ async function outcomeOf(context: OperationContext, of: Deployment): Promise<Fai
   if ((await waitAtMost(context, waitMsMax, isReady, 1_000)) === null)
     throw new ClusterError('CONFLICT', { reason: 'it has no plan', todo: 'see `trellis plan`' });
   if (isOver()) return null;
-  const services = [...node.envView().services.values()]
-    .filter(({ name, source }) =>
-      of.trigger === 'git' ? source === of.project : of.services.includes(name),
-    )
-    .map(({ name }) => name);
+  const view = node.envView();
+  const services = (
+    of.trigger === 'git'
+      ? projectOf(view, of.project).services
+      : [...view.services.values()].filter(({ name }) => of.services.includes(name))
+  ).map(({ name }) => name);
   try {
     const everyMs = isUndoneOnFailure(of) ? undefined : 1_000;
     await waitForServices(context, {
@@ -140,8 +142,8 @@ async function undo(
   // Deploying the same version again leaves nothing to undo.
   if (allPartsOf(node, edit).every((part) => node.past.writes(part).every(isProgress))) return '';
   // That setting protects data that the new version has migrated.
-  const services = [...node.envView().services.values()];
-  if (services.some((one) => one.source === deployment.project && one.update?.onFailure === 'halt'))
+  const { services } = projectOf(node.envView(), deployment.project);
+  if (services.some(({ update }) => update?.onFailure === 'halt'))
     return 'its update settings forbid a rollback. Cause: ';
   deployer.undoing.set(edit.hash, withResult(context, deployment, 'undoing', cause));
   try {

@@ -5,19 +5,14 @@ import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { withMore } from '../../../crdt/listed.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
+import { isComposeProject, hasServices } from '../../../crdt/projects/project.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { usersIn } from '../desired/file-edits.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { inputsAfter, viewAfter } from '../planning/plan-after.ts';
 import { freshWarnings, warningsNow } from '../planning/planning.ts';
 import { newDeploymentId, type Build } from './builds.ts';
-import {
-  automaticSnapshots,
-  deploymentsOf,
-  isAutomation,
-  isProject,
-  hasServices,
-} from './deployments.ts';
+import { automaticSnapshots, deploymentsOf, isAutomation } from './deployments.ts';
 import { propose } from '../../health/plans/proposal.ts';
 import { ProjectHistory } from '../history/project-history.ts';
 import { compareDefinitions } from '../history/compare-definitions.ts';
@@ -62,7 +57,7 @@ export function deployedBy(node: NodeApi, edit: Edit): ReadonlyMap<string, reado
     groups.set(edit.source, []);
   return new Map(
     [...groups]
-      .filter(([project]) => isProject(after, project) && hasServices(after, project))
+      .filter(([project]) => isComposeProject(after, project) && hasServices(after, project))
       .map(([project, own]) => [project, own.map(({ name }) => name)]),
   );
 }

@@ -21,17 +21,11 @@ import { buildOf } from './builds.ts';
 import { withResult, type Deployer } from './deployer.ts';
 import { logCommand, type DeploymentRow, isInProgress } from '../../answers/deployment.ts';
 import { deploymentRow, deploymentRows } from './deployment-rows.ts';
-import {
-  deploymentsOf,
-  heldDeployment,
-  isAutomation,
-  isProject,
-  openDeployment,
-  hasServices,
-} from './deployments.ts';
+import { deploymentsOf, heldDeployment, isAutomation, openDeployment } from './deployments.ts';
 import { finish } from './finish.ts';
 import { viewWithRemoved } from './removed-projects.ts';
 import { type ObjectDiff } from '../../../crdt/compose/export/definition.ts';
+import { projectOf, hasServices } from '../../../crdt/projects/project.ts';
 import { ProjectHistory } from '../history/project-history.ts';
 import { compareDefinitions } from '../history/compare-definitions.ts';
 import { requireRehearsals } from '../forks.ts';
@@ -98,8 +92,8 @@ export function deploymentOperations(deployer: Deployer, tools: HostTools): read
 function rowsOf(context: OperationContext, project: string): readonly DeploymentRow[] {
   const node = nodeOf(context);
   const rows = deploymentRows(node, project, context.clock.wallMs());
-  const view = node.envView();
-  if (rows.length > 0 || isProject(view, project) || view.gitProjects?.has(project)) return rows;
+  const { storage, repository } = projectOf(node.envView(), project);
+  if (rows.length > 0 || storage !== null || repository !== undefined) return rows;
   throw notFound('Compose project', project, 'trellis project ls');
 }
 

@@ -1,6 +1,5 @@
 /** The data's part of `trellis project rollback --with-data`. The rollback's edit also stops the services. */
 import type { Deployment } from '../../../crdt/deployment-records.ts';
-import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { reasonOf, refuse } from '../../base/errors.ts';
 import { callOf } from '../../commands/call.ts';
@@ -10,10 +9,6 @@ import { changeServices, workPuts, type Change } from '../services/service-chang
 import { waitForServices } from '../services/waiting.ts';
 import { restoreAdvice } from '../../answers/deployment.ts';
 import { snapshotOf } from './deployments.ts';
-
-export function runningIn({ services }: EnvView, project: string): readonly Service[] {
-  return [...services.values()].filter(({ source, isEnabled }) => source === project && isEnabled);
-}
 
 /** Names the snapshot from before a deployment, and describes its restore. Throws if that is wanted but impossible. */
 export async function previewData(

@@ -26,7 +26,7 @@ import { keepVersions } from '../images/fetch-images.ts';
 import { objectIds } from '../object-ids.ts';
 import { viewAfter, overlay, newProblems } from '../planning/plan-after.ts';
 import { originPuts, type ProjectOrigin } from '../projects/project-origin.ts';
-import { backupSettingPuts, isComposeProject, withSettings } from '../projects/project-settings.ts';
+import { backupSettingPuts, withSettings } from '../projects/project-settings.ts';
 import { fileError, staleError } from './file-errors.ts';
 import { readDesiredFile } from './file-reader.ts';
 import { sshPort } from './file-reading.ts';
@@ -36,6 +36,7 @@ import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { tryDocument } from '../edit-document.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { objectKinds, specsIn } from '../../../crdt/kinds/kinds.ts';
+import { projectOf, isComposeProject } from '../../../crdt/projects/project.ts';
 import { forbidden } from '../environments/access.ts';
 
 const sourceDefault = 'file';
@@ -159,9 +160,8 @@ export function sourcesOf(
   }
   const { source = sourceDefault } = given;
   const name = shortSource(source);
-  const isKnown = [...node.envView().services.values(), ...node.envView().storage.values()].some(
-    (object) => object.source === name,
-  );
+  const { service, storage } = projectOf(node.envView(), name).declared;
+  const isKnown = service.length + storage.length > 0;
   if (name === source || !isKnown) return { source };
   return { source, former: { name, together: node.createdTogether(envDoc(node), name) } };
 }

@@ -15,6 +15,7 @@ import { desiredCommands } from '../../commands/core/desired.ts';
 import { open } from 'node:fs/promises';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { saltIn } from '../../compose/salt.ts';
 import { archiveBytesMax, extraEntryBytes, permissionsIn } from '../../compose/tar.ts';
 import { storeUpload, usableBlobs } from './uploads.ts';
@@ -68,7 +69,7 @@ async function* bytesOf(io: StreamIo, bytesMax: number): AsyncGenerator<Uint8Arr
 }
 
 export function filesOf(node: NodeApi, source: string): readonly Hash[] {
-  const services = [...node.envView().services.values()].filter((one) => one.source === source);
+  const { services } = projectOf(node.envView(), source);
   return [...new Set(services.flatMap((service) => carriedBlobs(service)))];
 }
 
@@ -89,7 +90,7 @@ async function permissionsOf(
   node: NodeApi,
   source: string,
 ): Promise<Pick<ProjectSalt, 'permissions'>> {
-  const services = [...node.envView().services.values()].filter((one) => one.source === source);
+  const { services } = projectOf(node.envView(), source);
   const names = services.flatMap(({ keeps = {}, carries = {} }) =>
     Object.keys(keeps).flatMap((target) => carries[target] ?? []),
   );

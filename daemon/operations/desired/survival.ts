@@ -7,8 +7,9 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { hasCopies, isProjectStorage, notChecked } from '../../health/protection/configuration.ts';
+import { hasCopies, notChecked } from '../../health/protection/configuration.ts';
 import { protectionOf } from '../../health/protection/protection.ts';
 import { toObstacles } from '../../answers/protection.ts';
 import { leaseWarnings, pinWarnings } from '../../plan/explain/lease-warnings.ts';
@@ -35,11 +36,10 @@ export async function survivalNotes(
   source: string | undefined,
   warnings: readonly string[],
 ): Promise<Pick<ApplyNotes, 'survival' | 'protection' | 'outline'>> {
-  const storage = inputs.storage?.find((one) => one.name === source && isProjectStorage(one));
-  if (storage === undefined) return {};
+  const { name: project, storage, services: all } = projectOf(inputs, source ?? '');
+  if (storage === null) return {};
   const node = nodeOf(context);
-  const project = storage.name;
-  const services = inputs.services.filter((one) => one.source === project && one.isEnabled);
+  const services = all.filter(({ isEnabled }) => isEnabled);
   const online = envMembers(node).filter(({ liveness }) => liveness === 'alive');
   const [lacks, cannotStore] = await Promise.all([
     deviceCheck(context, online, services),
@@ -82,7 +82,7 @@ export async function survivalNotes(
   ];
   const outline = {
     project,
-    services: inputs.services.flatMap((one) => (one.source === project ? one.name : [])),
+    services: all.map(({ name }) => name),
     isNew: before === undefined,
     isVerdictNew: survival.survives
       ? before === undefined || before.state === 'unprotected'
@@ -94,8 +94,8 @@ export async function survivalNotes(
 }
 
 function partsOf(inputs: PlanInputs | undefined, project: string): object {
-  const all = [...(inputs?.services ?? []), ...(inputs?.storage ?? []), ...(inputs?.sites ?? [])];
-  return Object.fromEntries(all.flatMap((one) => (one.source === project ? [[one.id, one]] : [])));
+  const declared = inputs === undefined ? [] : Object.values(projectOf(inputs, project).declared);
+  return Object.fromEntries(declared.flat().map((one) => [one.id, one]));
 }
 
 /** Asks the hosts for the paths, devices and GPUs that the services need. */

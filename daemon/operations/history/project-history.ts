@@ -11,9 +11,9 @@ import type { Problem } from '../../../crdt/document/problem.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { envDoc, type NodeApi, type PastEdit } from '../../node-api.ts';
 import { notFound } from '../../base/only-match.ts';
-import { servicesOfProject } from '../services/named-service.ts';
 import { createYielder } from '../yielding.ts';
 import { allPartsOf, findEdit } from './past-edits.ts';
+import { findProject } from '../projects/find-project.ts';
 
 export interface ProjectObject extends Definition {
   readonly name: string;
@@ -40,7 +40,7 @@ export class ProjectHistory {
 
   constructor(node: NodeApi, name: string) {
     this.#node = node;
-    this.project = servicesOfProject(node, name)[0]!.source;
+    this.project = findProject(node, name).name;
     if (this.project === commandSource) throw notFound('project', name);
     this.#track('settings');
     for (const kind of objectKinds)

@@ -4,6 +4,7 @@ import { rolledBackPointer } from '../../../crdt/file/apply-file.ts';
 import { namesIn } from '../../../crdt/file/project-origin.ts';
 import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import { isFileLeaf, isProblem, objectInFile } from '../../../crdt/kinds/object.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { serviceCommands } from '../../commands/core/services.ts';
 import { refuse } from '../../base/errors.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
@@ -12,7 +13,7 @@ import { applyParsed } from '../desired/run-apply.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
-import { previewData, restoreData, runningIn } from '../deployments/restore-data.ts';
+import { previewData, restoreData } from '../deployments/restore-data.ts';
 import { rollbackTarget } from '../deployments/rollback-target.ts';
 import { formatUnusedFiles } from '../../commands/views/format-notes.ts';
 import { workPuts } from '../services/service-change.ts';
@@ -100,7 +101,9 @@ async function rollBack(
   await fetchContents(context, view, after);
   const diff = await compareDefinitions(current, state, context.isViewer);
   const kept = [...keptWarnings(state, version.after), ...secretWarnings(current, state), ...notes];
-  const stopped = given.withData ? runningIn(after, project) : [];
+  const stopped = given.withData
+    ? projectOf(after, project).services.filter(({ isEnabled }) => isEnabled)
+    : [];
   const stops = stopped.flatMap((one) =>
     workPuts.stop(one).map((put) => ({ object: one.id, ...put })),
   );

@@ -25,7 +25,7 @@ import { followSources, followRuns, needsLogin, type LogSource } from './follow-
 import { assertFollowable, isByLine, sendPast, type LineOptions } from './log-lines.ts';
 import { worldOf } from '../../health/state/lease-view.ts';
 import { timeParam, parseTime } from '../time-param.ts';
-import { findService, serviceNamed, servicesOfProject } from '../services/named-service.ts';
+import { findService, serviceNamed } from '../services/named-service.ts';
 import type { Operation, OperationContext, StreamIo } from '../operation.ts';
 import { displayedServiceRows } from '../../health/services/service-states.ts';
 import type {
@@ -50,6 +50,7 @@ import { notFound } from '../../base/only-match.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { definedFields } from '../../base/defined.ts';
 import { refuseRemoved, selfHost } from '../../member/self.ts';
+import { findProject } from '../projects/find-project.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
@@ -254,7 +255,7 @@ function selectedServices(
 ): readonly string[] {
   if (service !== undefined && project === undefined) return [serviceNamed(node, service)];
   if (service === undefined && project !== undefined)
-    return servicesOfProject(node, project).map(({ name }) => name);
+    return findProject(node, project).services.map(({ name }) => name);
   throw invalid('specify either a service or a project');
 }
 

@@ -8,6 +8,7 @@ import { hostSpecificPaths } from '../../../crdt/compose/pinning.ts';
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import { isAtOrBelow } from '../../../crdt/files/names.ts';
 import type { HostView } from '../../../crdt/model.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { inspectPathOn } from '../data/inspect-path.ts';
 import { reportsOn } from '../../health/state/replicas.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
@@ -20,7 +21,7 @@ export async function importsOf(
 ): Promise<readonly string[]> {
   const node = nodeOf(context);
   const view = node.envView();
-  const services = [...view.services.values()].filter(({ source }) => source === project);
+  const { services } = projectOf(view, project);
   const mounted = importedDirectories(services);
   if (findsImports !== true) return mounted;
   const storage = view.storage.get(project);

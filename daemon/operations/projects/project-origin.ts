@@ -12,6 +12,7 @@ import {
   secretChoicesPointer,
   volumeNamesPointer,
 } from '../../../crdt/file/project-origin.ts';
+import { ownerOf } from '../../../crdt/projects/project.ts';
 import { hostNames } from '../../member/host-names.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
 import type { ProjectGround } from '../../answers/project.ts';
@@ -78,9 +79,9 @@ export function originRow(
 }
 
 /** Returns a project's images without their tags, keyed by the service names in its file. */
-function imagesOf(node: NodeApi, { name, source }: Storage): Readonly<Record<string, string>> {
-  const own = [...node.envView().services.values()].filter((service) => service.source === source);
-  const plain = (text: string): string => text.replace(`${name}-`, '');
+function imagesOf(node: NodeApi, storage: Storage): Readonly<Record<string, string>> {
+  const own = ownerOf(node.envView(), storage).services;
+  const plain = (text: string): string => text.replace(`${storage.name}-`, '');
   return Object.fromEntries(
     own.map((service) => [plain(service.name), plain(imageWithoutTag(service.image))]),
   );

@@ -11,6 +11,7 @@ import {
   volumeNamesPointer,
 } from '../../../crdt/file/project-origin.ts';
 import type { Storage } from '../../../crdt/objects.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
 import type { ProjectResources } from '../../answers/project.ts';
 
@@ -22,7 +23,7 @@ export function projectResources(node: NodeApi): readonly ProjectResources[] {
 
 function resourcesOf(node: NodeApi, { id, name, placement }: Storage): ProjectResources {
   const reader = node.reader(envDoc(node));
-  const services = [...node.envView().services.values()].filter(({ source }) => source === name);
+  const { services } = projectOf(node.envView(), name);
   const mounts = services.flatMap((service) => Object.values(service.mounts ?? {}));
   const parts = mounts.map((text) => parseStoragePart(text)?.part.split('/') ?? []);
   const named = namesIn(reader.leaf(id, volumeNamesPointer)).map((text) => text.split(' '));

@@ -2,7 +2,7 @@
  * `trellis project ls`, `show`, `start`, `stop` and `restart`: list and change the services of a project or file.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import { commandSource } from '../../../crdt/kinds/object.ts';
+import { deployedProjects } from '../../../crdt/projects/project.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
 import { memberOf, nodeOf, type Operation } from '../operation.ts';
@@ -19,11 +19,11 @@ import { serviceStates } from '../../health/services/service-states.ts';
 import type { ProjectRow } from '../../answers/project.ts';
 import { serviceCommands } from '../../commands/core/services.ts';
 import { changeServices, workPuts } from '../services/service-change.ts';
-import { servicesOfProject } from '../services/named-service.ts';
 import { notFound } from '../../base/only-match.ts';
 import { protectionOf } from '../../health/protection/protection.ts';
 import { toObstacles } from '../../answers/protection.ts';
 import { deploymentRows, summaryOf } from '../deployments/deployment-rows.ts';
+import { findProject } from './find-project.ts';
 
 export const projectServiceOperations: readonly Operation[] = [
   handle(serviceCommands['project ls'], (context, given) => {
@@ -39,9 +39,9 @@ export const projectServiceOperations: readonly Operation[] = [
   }),
   handle(serviceCommands['project show'], (context, given) => {
     const node = memberOf(context, given);
-    const source = servicesOfProject(node, given.project)[0]?.source;
+    const project = findProject(node, given.project);
     const row = projectRows(node, worldOf(node, context.leases)).find(
-      ({ name }) => name === source,
+      ({ name }) => name === project.name,
     );
     if (row === undefined) throw notFound('project', given.project, 'trellis project ls');
     return { ...row, obstacles: row.protection ? toObstacles(row.protection.reasons) : null };
@@ -49,7 +49,7 @@ export const projectServiceOperations: readonly Operation[] = [
   // Each of these changes all services of the project in one edit and one plan.
   ...(['start', 'stop', 'restart'] as const).map((command) =>
     handle(serviceCommands[`project ${command}`], (context, given) => {
-      const all = servicesOfProject(nodeOf(context, given), given.project);
+      const all = findProject(nodeOf(context, given), given.project).services;
       // A restart skips stopped services, because they are not supposed to run.
       const services = command === 'restart' ? all.filter(({ isEnabled }) => isEnabled) : all;
       const message = `${command} project ${given.project}`;
@@ -69,29 +69,21 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
   const verdicts = new Map(
     protectionOf(world).flatMap((one) => (one.isStandalone ? [] : [[one.project, one]])),
   );
-  // Services created by individual commands have no file, so they belong to no project.
-  const services = [...node.envView().services.values()].filter(
-    ({ source }) => source !== '' && source !== commandSource,
-  );
-  return [...Map.groupBy(services, ({ source }) => source)]
-    .map(([name, own]): ProjectRow => {
-      const names = own.map((service) => service.name).toSorted(compareText);
-      const others = names.flatMap(
-        (service) => running.get(service)?.map(({ host }) => host) ?? [],
-      );
-      const holder = holderOfStorage(world, name);
-      const home = holder === null ? [] : [hostName(world, holder.host)];
-      const hosts = new Set([...home, ...others.toSorted(compareText)]);
-      return {
-        name,
-        state: projectState(names.map((service) => rows.get(service)?.state)),
-        hosts: [...hosts],
-        services: names.map((service) => ({
-          name: service,
-          condition: rows.get(service)?.condition ?? 'unknown',
-        })),
-        ...(verdicts.has(name) && { protection: verdicts.get(name)! }),
-      };
-    })
-    .toSorted((a, b) => compareText(a.name, b.name));
+  return deployedProjects(node.envView()).map(({ name, services: own }): ProjectRow => {
+    const names = own.map((service) => service.name).toSorted(compareText);
+    const others = names.flatMap((service) => running.get(service)?.map(({ host }) => host) ?? []);
+    const holder = holderOfStorage(world, name);
+    const home = holder === null ? [] : [hostName(world, holder.host)];
+    const hosts = new Set([...home, ...others.toSorted(compareText)]);
+    return {
+      name,
+      state: projectState(names.map((service) => rows.get(service)?.state)),
+      hosts: [...hosts],
+      services: names.map((service) => ({
+        name: service,
+        condition: rows.get(service)?.condition ?? 'unknown',
+      })),
+      ...(verdicts.has(name) && { protection: verdicts.get(name)! }),
+    };
+  });
 }

@@ -6,10 +6,11 @@ import { clusterName } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { nearest } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
+import { projectOf, type Project } from '../../../crdt/projects/project.ts';
 import { ClusterError, messageParts, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { findSources } from '../projects/find-sources.ts';
 import { notFound } from '../../base/only-match.ts';
+import { findProject } from '../projects/find-project.ts';
 
 const namedMax = 5;
 
@@ -20,7 +21,7 @@ export function findService(node: NodeApi, name: string): Service {
   if (service !== undefined) return service;
   const all = [...services.values()];
   const [only, ...others] = all.filter((one) => isCalled(node, one, name));
-  if (only === undefined) throw unknownService(name, all);
+  if (only === undefined) throw unknownService(name, all, projectOf(node.envView(), name));
   if (others.length === 0) return only;
   const names = [only, ...others].map((one) => one.name);
   refuse(
@@ -48,9 +49,9 @@ function isCalled(node: NodeApi, service: Service, name: string): boolean {
   return Object.values(service.networks ?? {}).some((names) => names.includes(name));
 }
 
-function unknownService(name: string, all: readonly Service[]): ClusterError {
+function unknownService(name: string, all: readonly Service[], project: Project): ClusterError {
   const error = notFound('service', name);
-  const own = all.filter(({ source }) => source === name).map((one) => one.name);
+  const own = project.services.map((one) => one.name);
   const called = all.flatMap((one) => [one.name, ...Object.values(one.networks ?? {}).flat()]);
   const near = nearest(name, called);
   const [, next = ''] = messageParts(error);
@@ -67,13 +68,5 @@ export function serviceName(node: NodeApi, service: string): string {
 
 /** Returns a project's services. Throws NOT_FOUND, or AMBIGUOUS if several files match the name. */
 export function servicesOfProject(node: NodeApi, project: string): readonly Service[] {
-  const all = [...node.envView().services.values()];
-  const choices = findSources(
-    project,
-    all.map(({ source }) => source),
-  );
-  if (choices.length > 1)
-    throw new ClusterError('AMBIGUOUS', { name: project, kind: 'project', choices });
-  if (choices.length === 1) return all.filter(({ source }) => source === choices[0]);
-  throw notFound('project or file', project, 'trellis project ls');
+  return findProject(node, project).services;
 }

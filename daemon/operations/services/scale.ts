@@ -1,9 +1,10 @@
 /** Computes the change that `trellis service scale` makes. A Compose service is spread as by `deploy.replicas`. */
 import { pinReason, sharedWriteOf } from '../../../crdt/compose/pinning.ts';
-import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import { writtenFiles } from '../../../crdt/compose/written-files.ts';
 import type { LeafMap, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Range, Service } from '../../../crdt/objects.ts';
+import { isComposeService } from '../../../crdt/projects/ownership.ts';
+import { ownerOf } from '../../../crdt/projects/project.ts';
 import { ClusterError, refuse } from '../../base/errors.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
 import { withFiles } from '../data/inspect-path.ts';
@@ -79,14 +80,14 @@ function asApplied(now: LeafMap, applied: LeafMap): Scaling['puts'] {
 async function stayReason(context: OperationContext, service: Service): Promise<string | null> {
   const node = nodeOf(context);
   const { name, source } = service;
-  const { services, storage } = node.envView();
-  const project = new Map([...services].filter(([, one]) => one.source === source));
+  const view = node.envView();
+  const project = new Map(ownerOf(view, service).services.map((one) => [one.name, one]));
   const reason = pinReason(name, project) ?? sharedWriteOf(service);
   if (reason !== null) return reason;
   if (project.get(`${name}-2`)?.image === service.image)
     return `has the replica ${name}-2 on the project's host`;
   const hosts = aliveHosts(node, service.role);
-  const full = await withFiles(context, hosts, `${storage.get(source)?.path}/image/${name}`);
+  const full = await withFiles(context, hosts, `${view.storage.get(source)?.path}/image/${name}`);
   return full.length === 0
     ? null
     : 'has data in a volume that its image declares, which replicas on other hosts would start without';

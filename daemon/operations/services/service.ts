@@ -16,7 +16,7 @@ import { instanceRows } from '../../health/state/host-rows.ts';
 import { withoutRuns, jobsOf } from '../jobs/job-rows.ts';
 import { guardedServices, worldOf, type LeaseWorld } from '../../health/state/lease-view.ts';
 import { latestRollouts, activeRollouts } from '../../health/services/rollout-progress.ts';
-import { findService, serviceName, serviceNamed, servicesOfProject } from './named-service.ts';
+import { findService, serviceName, serviceNamed } from './named-service.ts';
 import { changeServices, workPuts } from './service-change.ts';
 import { scalingOf } from './scale.ts';
 import {
@@ -31,6 +31,7 @@ import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { applyDesiredState } from '../desired/run-apply.ts';
 import { asPlanned } from '../desired/file-edits.ts';
 import { notFound } from '../../base/only-match.ts';
+import { findProject } from '../projects/find-project.ts';
 
 /** The environment variables to set. A null value removes the variable. */
 const variablesParam = z
@@ -92,7 +93,7 @@ export const serviceOperations: readonly Operation[] = [
       return instanceRows(node, { service, host, all: true, guarded, awaited });
     }
     if (given.project === undefined) return rows;
-    const own = new Set(servicesOfProject(node, given.project).map(({ name }) => name));
+    const own = new Set(findProject(node, given.project).services.map(({ name }) => name));
     return rows.filter((row) => own.has(row.service));
   }),
   handle(serviceCommands['service rollout'], (context, given) => {

@@ -1,9 +1,9 @@
 /** Warns about containers that a plan would leave unable to start or likely to be killed. */
 import { matchesPlatform, architectureIn } from '../../../crdt/containers/platforms.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
+import { isComposeService } from '../../../crdt/projects/ownership.ts';
 
 /**
  * Warns about hosts that have just received a role but cannot run its images, because the cluster stores them for a

@@ -5,6 +5,7 @@ import { memoized } from '../../../crdt/memoized.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { wantedStandbys, type ReplicaHosts } from '../../../crdt/replica-hosts.ts';
+import { isProjectStorage } from '../../../crdt/projects/ownership.ts';
 import { candidatesFor, mightHold } from '../leases/candidates.ts';
 import { emptyDynamics, leaseSubjects, type LeaseSubject } from '../leases/leases.ts';
 import { CopyLedger } from './copy-ledger.ts';
@@ -58,12 +59,10 @@ export function planReplicaHosts(
 }
 
 /** A project that a plan had before its environment could limit copies keeps all of them, until its file sets a number. */
-function isCounted(
-  { id, name, source, standbys }: Storage,
-  committed: PlanInputs | undefined,
-): boolean {
+function isCounted(storage: Storage, committed: PlanInputs | undefined): boolean {
+  const { id, standbys } = storage;
   if (standbys !== undefined) return true;
-  if (name !== source) return false;
+  if (!isProjectStorage(storage)) return false;
   return committed?.replicaHosts?.[id] !== undefined || !isReplicatedIn(committed, id);
 }
 

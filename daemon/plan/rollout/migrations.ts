@@ -2,10 +2,11 @@
  * Determines which data an update may have migrated, and names the snapshot from before it. A rollback starts the old
  * image on that data. All functions in this module are pure.
  */
-import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
+import { inSameProject, isComposeService } from '../../../crdt/projects/ownership.ts';
+import { projectOf, ownerOf } from '../../../crdt/projects/project.ts';
 import { isOtherImage } from '../explain/version-diff.ts';
 import { isWritten, writesToStorage } from './replacement.ts';
 import { imageOf, rolloutOf, type RollbackTarget } from './rollout-records.ts';
@@ -49,7 +50,7 @@ export function migrationOf(
   const hasNewImage = isNew(service, previous);
   const job = inputs.services.find((one) => {
     const isAwaited = service.waitFor?.[one.name] === 'done';
-    if (!isAwaited && (one.run !== 'once' || one.source !== service.source)) return false;
+    if (!isAwaited && (one.run !== 'once' || !inSameProject(one, service))) return false;
     const change = rolloutOf(one, inputs);
     // A job without a record was added at an unknown time, perhaps by this update.
     if (change === undefined) return hasNewImage;
@@ -68,9 +69,10 @@ export function servicesAffecting(storage: string, inputs: PlanInputs): readonly
   const users = new Set(
     inputs.services.flatMap(({ name, follows }) => (follows === storage ? name : [])),
   );
+  const own = new Set(projectOf(inputs, storage).services.map(({ name }) => name));
   const usesIt = (one: Service): boolean =>
     [one.name, ...dependenciesOf(one)].some((name) => users.has(name));
-  return inputs.services.filter((one) => one.source === storage || usesIt(one));
+  return inputs.services.filter((one) => own.has(one.name) || usesIt(one));
 }
 
 function dependenciesOf({ dependsOn, waitFor = {} }: Service): readonly string[] {
@@ -93,7 +95,7 @@ export function migrationWarning(
   const used = new Set(migration.owners.flatMap(({ follows }) => follows ?? []));
   // A job may reach its project's database without depending on it.
   const storages = (inputs.storage ?? []).filter(({ name }) =>
-    used.size > 0 ? used.has(name) : name === service.source,
+    used.size > 0 ? used.has(name) : name === ownerOf(inputs, service).name,
   );
   const remedies = storages.map(({ id, name }) => {
     const [first] = facts

@@ -3,7 +3,6 @@
  * unavailable at once. Used both to replace instances and to describe plans, so that the two agree. All functions in
  * this module are pure.
  */
-import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import { parseStoragePart } from '../../../crdt/containers/mount-text.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -16,6 +15,7 @@ import { leaseNameOfService, storageOf } from '../leases/leases.ts';
 import { usableMemory, reservedMemoryByHost } from '../placement/capacity.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { isContainer } from '../../../crdt/containers/host-services.ts';
+import { isComposeService } from '../../../crdt/projects/ownership.ts';
 
 interface ReplacementOrder {
   readonly order: 'start-first' | 'stop-first';

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import type { FactOf } from '../../../crdt/facts/topic.ts';
 import { recordOf, type Parsed } from '../../../crdt/shapes.ts';
+import { serviceKey } from '../../../crdt/projects/ownership.ts';
 import { reasonOf } from '../../../daemon/base/errors.ts';
 import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 import { storageLease } from '../../../daemon/exclusive/storage-facts.ts';
@@ -19,7 +20,7 @@ import { forkShape, forksTopic, verificationShape } from '../fact.ts';
 import type { ForkInfo, ForkReport, Verification } from '../fact.ts';
 import { previewedBy } from '../preview-names.ts';
 import { sitesOf } from '../rows.ts';
-import { keyOf, maySiteServe, relayKey } from '../service.ts';
+import { maySiteServe, relayKey } from '../service.ts';
 import { isolate, isolationRules, removeIsolation } from './isolation.ts';
 import { Relays } from './relays.ts';
 import { servicesOf } from './render.ts';
@@ -307,7 +308,7 @@ export class Forks {
     const { project, source, wanted } = fork.record;
     const targets = sitesOf(this.#node, project).flatMap(({ site, service, port }) => {
       const isCopy = (one: { readonly service: string }): boolean =>
-        keyOf(source, one.service) === keyOf(project, service.name);
+        serviceKey(source, one.service) === serviceKey(project, service.name);
       if (!maySiteServe(site, fork.record) || !wanted?.some(isCopy)) return [];
       const address = (): string | null => fork.sandbox?.instances.find(isCopy)?.address ?? null;
       return [[relayKey(service.name, port), { address, port }] as const];

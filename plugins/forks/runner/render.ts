@@ -10,6 +10,8 @@ import type { ObjectId } from '../../../crdt/ids.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { PlanInputs, Slot } from '../../../crdt/plan.ts';
+import { serviceKey } from '../../../crdt/projects/ownership.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import { selfHost } from '../../../daemon/member/self.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -17,7 +19,6 @@ import { renderView } from '../../../daemon/plan/render/render.ts';
 import { serviceHost } from '../../../daemon/plan/render/render-routes.ts';
 import { engineRestart } from '../../../daemon/plan/render/render-settings.ts';
 import type { DesiredInstance } from '../../api.ts';
-import { keyOf } from '../service.ts';
 
 const keptSettings = new Set<string>([
   'entrypoint',
@@ -67,8 +68,8 @@ export function servicesOf({
   inputs,
   storage,
 }: Pick<Selection, 'inputs' | 'storage'>): readonly Service[] {
-  const { name } = storage;
-  return inputs.services.filter((one) => one.source === name || one.follows === name);
+  const own = new Set(projectOf(inputs, storage.name).services.map(({ name }) => name));
+  return inputs.services.filter(({ name, follows }) => own.has(name) || follows === storage.name);
 }
 
 /** Returns the services that a fork runs. `update.before` becomes a job that its service waits for. */
@@ -81,7 +82,7 @@ export function selectServices(selection: Selection): readonly Service[] {
       (one.run === undefined || (one.run === 'once' && changed.includes(one.name))),
   );
   const isNamed = ({ name }: Service): boolean =>
-    only.includes(name) || only.includes(keyOf(storage.name, name));
+    only.includes(name) || only.includes(serviceKey(storage.name, name));
   const isStopped = !isRehearsal && !all.some(({ isEnabled }) => isEnabled);
   const chosen = new Set(
     all.filter((one) => (only.length > 0 ? isNamed(one) : one.isEnabled || isStopped)),

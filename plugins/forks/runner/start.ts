@@ -4,6 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
+import { serviceKey } from '../../../crdt/projects/ownership.ts';
 import { reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { formatBytes } from '../../../daemon/base/sizes.ts';
 import { isCode } from '../../../daemon/base/system-calls.ts';
@@ -25,7 +26,7 @@ import {
 import { type HostAnswer, type ForkRow } from '../answers.ts';
 import type { ForkInfo } from '../fact.ts';
 import { forkRow } from '../rows.ts';
-import { keyOf, copyName } from '../service.ts';
+import { copyName } from '../service.ts';
 import type { Fork, Forks } from './forks.ts';
 import { outcomeOf } from './outcome.ts';
 import { forkInstances, omissions, renderServices, selectServices } from './render.ts';
@@ -167,7 +168,7 @@ function plan({ context }: Forks, { info, puts = [], only }: StartRequest): Plan
     isRehearsal: info.purpose === 'rehearsal',
   });
   const unknown = only?.find((name) =>
-    services.every((one) => ![one.name, keyOf(info.source, one.name)].includes(name)),
+    services.every((one) => ![one.name, serviceKey(info.source, one.name)].includes(name)),
   );
   if (unknown !== undefined)
     refuse(

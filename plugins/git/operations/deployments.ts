@@ -27,13 +27,10 @@ import { callOf } from '../../../daemon/commands/call.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import { reportStep } from '../../../daemon/operations/progress.ts';
 import { pollUntil } from '../../../daemon/operations/until.ts';
-import {
-  isAutomation,
-  hasServices,
-  deploymentsOf,
-} from '../../../daemon/operations/deployments/deployments.ts';
+import { isAutomation, deploymentsOf } from '../../../daemon/operations/deployments/deployments.ts';
 import { type ObjectDiff } from '../../../crdt/compose/export/definition.ts';
 import { appliedIn } from '../../../crdt/deployment-records.ts';
+import { hasServices } from '../../../crdt/projects/project.ts';
 import { ProjectHistory } from '../../../daemon/operations/history/project-history.ts';
 import { compareDefinitions } from '../../../daemon/operations/history/compare-definitions.ts';
 import { requireRehearsals } from '../../../daemon/operations/forks.ts';

@@ -30,6 +30,7 @@ import { type NodeApi } from '../../../daemon/node-api.ts';
 import { readSiteName } from '../../../crdt/addresses/site-name.ts';
 import { clusterName } from '../../../crdt/compose/project-name.ts';
 import { projectSettingsLevel } from '../../../crdt/file/project-settings.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 import { storesSettings } from '../../../daemon/operations/projects/project-settings.ts';
 import { firstRole, firstRoleName } from '../../../daemon/operations/hosts/first-role.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
@@ -169,7 +170,7 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
   await setUpAutomation(context, operatorOf(node, project), project, secrets);
   await editDocument(context, editOf());
   shownKeys(node).delete(source.url);
-  const services = [...node.envView().services.values()].filter((one) => one.source === project);
+  const { services } = projectOf(node.envView(), project);
   for (const privilege of newPrivileges({ services }, []))
     context.progress(
       `${warningMark}${privilege}, and anyone who can push to the repository now controls it`,

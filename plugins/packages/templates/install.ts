@@ -24,7 +24,6 @@ import { newSalt } from '../../../daemon/compose/salt.ts';
 import { ExtraFiles } from '../../../daemon/compose/extra-files.ts';
 import { readProject, type ComposeClient } from '../../../daemon/compose/read-project.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import { hasServices } from '../../../daemon/operations/deployments/deployments.ts';
 import { parse } from '../../../daemon/operations/desired/compare-file.ts';
 import { applyParsed } from '../../../daemon/operations/desired/run-apply.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
@@ -37,6 +36,7 @@ import { findTemplate, templateRow, type Template } from './catalogs.ts';
 import { addressOf, convert, type Converted } from './convert.ts';
 import { generate, generatedKind, signingKey, signToken } from './generated.ts';
 import { repositoryOf } from '../../../crdt/privileges/project-claims.ts';
+import { hasServices, projectOf } from '../../../crdt/projects/project.ts';
 
 /** The random inputs of a plan: the generated values, and the salt of the template's files. */
 interface RandomInputs {
@@ -286,10 +286,9 @@ function refuseOtherProject(
   project: string,
   template: Template,
 ): void {
-  if (node.envView().gitProjects?.has(project) !== true && !hasServices(node.envView(), project))
-    return;
-  const isOwn =
-    originOf(node, project, template) !== undefined && !node.envView().gitProjects?.has(project);
+  const { repository, services } = projectOf(node.envView(), project);
+  if (repository === undefined && services.length === 0) return;
+  const isOwn = originOf(node, project, template) !== undefined && repository === undefined;
   if (!isOwn || given.project === undefined)
     refuse(
       `project ${project} already exists`,

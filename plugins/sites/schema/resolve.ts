@@ -6,9 +6,9 @@ import { placeOfSite, type SitePlace } from '../../../crdt/addresses/site-name.t
 import { siteTimeoutMsDefault, type Site } from './site.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
-import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
+import { isComposeService } from '../../../crdt/projects/ownership.ts';
 
 /** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';

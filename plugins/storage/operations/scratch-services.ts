@@ -5,6 +5,7 @@
 import { clusterName } from '../../../crdt/compose/project-name.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
+import { serviceKey } from '../../../crdt/projects/ownership.ts';
 
 const inheritedFields = [
   'command',
@@ -43,12 +44,10 @@ export function scratchNames(
   services: readonly Service[],
   project: string,
 ): ReadonlyMap<string, string> {
-  const keyOf = ({ name, source }: Service): string =>
-    name.startsWith(`${source}-`) ? name.slice(source.length + 1) : name;
   return new Map(
     services
       .filter(({ run }) => run === undefined)
-      .map((service) => [service.name, clusterName(project, keyOf(service))]),
+      .map(({ name, source }) => [name, clusterName(project, serviceKey(source, name))]),
   );
 }
 

@@ -24,6 +24,7 @@ import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
 import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
 import { mayHaveFiles, replicaHostsLevel } from '../../../crdt/replica-hosts.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
+import { isProjectStorage } from '../../../crdt/projects/ownership.ts';
 
 interface Evidence {
   readonly survey: CopySurvey;
@@ -167,10 +168,9 @@ function currentCopy(storage: Storage, evidence: Evidence): SoleCopy | null {
         };
   if (row.isLost === true || row.hasFiles === false) return null;
   if (driver === 'local' || row.epoch === 0) {
-    const how =
-      name === storage.source
-        ? 'remove `copies: 0` and run'
-        : 'replicate it with `driver: sync` and';
+    const how = isProjectStorage(storage)
+      ? 'remove `copies: 0` and run'
+      : 'replicate it with `driver: sync` and';
     const replicate = `${how} \`trellis apply\`, or move its files off ${host.name}`;
     return { what, details: 'it is not replicated', todo: ageMs === null ? replicate : bringBack };
   }

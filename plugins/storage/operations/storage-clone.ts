@@ -8,6 +8,7 @@ import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
+import { hasServices } from '../../../crdt/projects/project.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/base/errors.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
@@ -88,9 +89,8 @@ function assertUnused(node: NodeApi, { project, path, services }: CloneAnswer): 
   const view = node.envView();
   const isTaken =
     [...view.storage.values()].some((one) => one.name === project || one.path === path) ||
-    [...view.services.values()].some(
-      (one) => one.source === project || services.includes(one.name),
-    );
+    hasServices(view, project) ||
+    services.some((name) => view.services.has(name));
   if (isTaken) refuse(`the name ${project} is already in use`, 'choose another one with --as');
 }
 

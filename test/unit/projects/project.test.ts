@@ -7,7 +7,7 @@ import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { projectOf, projectsOf } from '../../../crdt/projects/project.ts';
+import { projectOf, deployedProjects } from '../../../crdt/projects/project.ts';
 import { changedView, EnvViewCache } from '../../../crdt/view.ts';
 import { MemoryDocument } from '../../property/plan/arbitraries.ts';
 
@@ -67,7 +67,7 @@ describe('what a project owns', () => {
 
   test('is nothing for an unknown name', () => {
     expect(projectOf(view, 'wiki')).toMatchObject({ name: 'wiki', storage: null, services: [] });
-    expect([...projectsOf(view).keys()]).toEqual(['shop', 'shop-two']);
+    expect(namesOf(deployedProjects(view))).toEqual(['shop', 'shop-two']);
   });
 
   test('is the same in the inputs of a plan', () => {
