@@ -37,7 +37,20 @@ export interface Proposal extends Planned {
   readonly isNews: boolean;
 }
 
+/** Leaves other projects out of the description of a plan. The plan itself is always that of the whole environment. */
+export interface PlanScope {
+  /** Returns those of the named services and storage that the command does not concern, and warnings in their place. */
+  othersAmong(
+    names: readonly string[],
+    before: PlanInputs | null,
+    after: PlanInputs,
+  ): { readonly hidden: ReadonlySet<string>; readonly warnings: readonly string[] };
+  /** Returns `before` with the objects of other projects as they are in `after`. */
+  withOthers(before: PlanInputs | null, after: PlanInputs): PlanInputs;
+}
+
 interface WhatIf {
+  readonly scope?: PlanScope | undefined;
   /** The environment's configuration after a change that has not been written yet. */
   readonly view?: EnvView;
   /**
@@ -62,28 +75,30 @@ export function makePlan(inputs: PlanInputs): Plan {
 export function propose(
   node: NodeApi,
   inputs: PlanInputs = node.planInputs(),
-  { view = node.envView(), asked, lost }: WhatIf = {},
+  { view = node.envView(), asked, lost, scope }: WhatIf = {},
 ): Proposal {
   const { plan, judge, ...found } = outcomeOf(node, inputs, asked);
   const around = { node, inputs, placements: plan.placements, view };
-  const held = withDelays(withFirstStarts(node, found.steps), around);
+  const [all, before] = [withFirstStarts(node, found.steps), node.committedPlan()];
+  const { hidden, previous, notes } = narrowed(scope, all, before, { inputs, plan });
+  const isShown = ({ service }: { readonly service: string }): boolean => !hidden.has(service);
+  const held = withDelays(all.filter(isShown), around);
   const { steps } = held;
   const unserved = leftUnserved(node, steps, plan);
-  const before = node.committedPlan();
-  const { inputHash, unplaceable } = plan;
-  const previous = before?.inputs ?? null;
+  const [{ inputHash }, unplaceable] = [plan, plan.unplaceable.filter(isShown)];
   const warnings = [
-    ...plan.warnings,
+    ...withoutHidden(plan.warnings, hidden, inputs),
     ...pinWarnings(inputs, previous),
     ...copyWarnings(inputs, previous),
-    ...twoHostWarnings(inputs, plan.placements),
+    ...withoutHidden(twoHostWarnings(inputs, plan.placements), hidden, inputs),
     ...roleNameWarnings(inputs, previous, node.environments()),
     ...pathClashWarnings(inputs, previous),
     ...missingRoleWarnings(inputs, previous),
     ...incompatibleImageWarnings(inputs, previous),
     ...sharedMemoryWarnings(inputs, previous),
     ...unserved.map(({ warning }) => warning),
-    ...objectWarnings(inputs, previous, view),
+    ...withoutHidden(objectWarnings(inputs, previous, view), hidden, inputs),
+    ...notes,
   ];
   const members = new Set(inputs.hosts.map((host) => host.id));
   // When predicting downtime, ignore instances that are running but not ready, because they cannot serve traffic.
@@ -92,10 +107,10 @@ export function propose(
       (members.has(host) || host === lost) &&
       !unserved.some((one) => one.service === service && one.slots.includes(slot)),
   );
-  const interrupts = interruptions(judge.verdicts(running), { inputs, plan });
+  const interrupts = interruptions(judge.verdicts(running), { inputs, plan }).filter(isShown);
   const objects = plannedObjects(previous, inputs, view);
-  const summary =
-    summaryOf(steps, interrupts, displaced(before?.plan ?? null, plan), objects) + held.summary;
+  const homeless = displaced(before?.plan ?? null, plan).filter((name) => !hidden.has(name));
+  const summary = summaryOf(steps, interrupts, homeless, objects) + held.summary;
   const id = inputHash.slice(0, planIdChars);
   const powers = newPrivileges(inputs, [before?.inputs ?? {}]);
   const more = powers.length === 0 ? {} : { powers };
@@ -107,9 +122,43 @@ export function propose(
         !isSamePlaces(before.plan.placements, plan.placements);
   const { window, isFrozen } = view;
   const own = plannedServices(steps, { before, after: { inputs, plan }, window, isFrozen });
-  const lines = { ...own, services: [...own.services, ...objects] };
-  const quiet = isNews && steps.length === 0 ? { isQuiet: true as const } : {};
+  const nowhere = new Set(plan.unplaceable.map(({ service }) => service));
+  const changing = inputs.services.filter(({ name }) => hidden.has(name) && !nowhere.has(name));
+  const lines = {
+    services: [...own.services, ...objects],
+    unchanged: own.unchanged - changing.length,
+  };
+  const quiet = isNews && all.length === 0 ? { isQuiet: true as const } : {};
   return { inputs, plan, answer: { ...base, ...lines, ...quiet, interrupts, summary }, isNews };
+}
+
+/** Returns the services and storage that a scope hides, and the inputs with which to compare the other objects. */
+function narrowed(
+  scope: PlanScope | undefined,
+  steps: readonly PlanStep[],
+  before: Planned | null,
+  { inputs, plan }: Planned,
+): { hidden: ReadonlySet<string>; previous: PlanInputs | null; notes: readonly string[] } {
+  const previous = before?.inputs ?? null;
+  if (scope === undefined) return { hidden: new Set(), previous, notes: [] };
+  const names = [...steps, ...plan.unplaceable].map(({ service }) => service);
+  const { hidden, warnings: notes } = scope.othersAmong(names, previous, inputs);
+  const isFirst = previous === null && hidden.size === 0;
+  return { hidden, previous: isFirst ? null : scope.withOthers(previous, inputs), notes };
+}
+
+/** Drops the warnings that name only hidden services and storage. */
+function withoutHidden(
+  warnings: readonly string[],
+  hidden: ReadonlySet<string>,
+  { services, storage = [] }: PlanInputs,
+): readonly string[] {
+  if (hidden.size === 0) return warnings;
+  const shown = new Set([...services, ...storage].map(({ name }) => name)).difference(hidden);
+  return warnings.filter((warning) => {
+    const words = new Set(warning.split(/[\s,:()]+/));
+    return words.isDisjointFrom(hidden) || !words.isDisjointFrom(shown);
+  });
 }
 
 /**

@@ -116,6 +116,7 @@ async function outcomeOf(context: OperationContext, of: Deployment): Promise<Fai
     const everyMs = isUndoneOnFailure(of) ? undefined : 1_000;
     await waitForServices(context, {
       services,
+      projects: [of.project],
       timeoutMs: undefined,
       watchMs: watchMsDefault,
       everyMs,

@@ -13,12 +13,13 @@ import { editDocument, tryDocument } from '../edit-document.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { waitForSpread } from '../until.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
+import { projectScope } from './project-scope.ts';
 import { dataChangesOf } from '../deployments/data-changes.ts';
 import { stepLines } from '../../commands/views/format-steps.ts';
 import { isApprovalOn, isFreeze, requestApproval } from './approval.ts';
 import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
 import { hasDemands, refuseUnmetRoles } from '../../plan/explain/role-rules.ts';
-import { propose, type Proposal } from '../../health/plans/proposal.ts';
+import { propose, type PlanScope, type Proposal } from '../../health/plans/proposal.ts';
 import { needsApproval } from '../../health/plans/waiting-steps.ts';
 
 /** Instance moves that a command requests and that the planner would not make on its own. */
@@ -58,13 +59,12 @@ export function commitApproved(context: OperationContext, proposal: Planned): Pr
 export function proposePresent(
   node: NodeApi,
   atOnce: readonly string[] = [],
-  moves?: RequestedMoves,
-  keepsConfiguration = false,
+  { moves, keepsConfiguration, scope }: ProposalOptions = {},
 ): Proposal {
   const present = keepsConfiguration ? inputsAfter(node, [], null, true) : node.planInputs();
   const inputs = moves?.into(present) ?? present;
   const hurried = replacedAtOnce(inputs, atOnce);
-  const proposal = propose(node, hurried, { asked: moves?.reason });
+  const proposal = propose(node, hurried, { asked: moves?.reason, scope });
   return hurried === inputs ? proposal : { ...proposal, isNews: true };
 }
 
@@ -72,13 +72,14 @@ export function proposePresent(
 export function proposeAfter(
   node: NodeApi,
   puts: readonly LeafPut[],
-  { without, drain, atOnce = [], moves, keepsConfiguration }: ProposalOptions = {},
+  { without, drain, atOnce = [], moves, keepsConfiguration, scope }: ProposalOptions = {},
 ): Proposal {
   const inputs = inputsAfter(node, puts, without, keepsConfiguration);
   refuseUnmetRoles(inputs, node.committedPlan()?.inputs);
   const whatIf = {
     view: viewAfter(node, puts),
     asked: moves?.reason,
+    scope,
     ...(drain === true && without && { lost: without }),
   };
   return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), whatIf);
@@ -124,10 +125,13 @@ export interface EditOptions {
   readonly moves?: RequestedMoves | undefined;
   /** Set if the command is done only once its fields are in the active plan, even if they were saved earlier. */
   readonly changesPlan?: boolean;
+  /** The projects that the command is about, even if it has nothing to write. */
+  readonly about?: readonly string[];
 }
 
 interface ProposalOptions extends Pick<EditOptions, 'without' | 'drain' | 'atOnce' | 'moves'> {
   readonly keepsConfiguration?: boolean;
+  readonly scope?: PlanScope | undefined;
 }
 
 /**
@@ -185,7 +189,9 @@ export async function editAndPlan(
   const before = node.committedPlan()?.plan ?? null;
   const isPlanned = options.noPlan !== true && (doc === undefined || doc === envDoc(node));
   if (isPlanned) refuseUnseen(node, options, edit.puts);
-  const how = { ...options, keepsConfiguration: leavesPendingOut(node, options, edit.puts) };
+  const isOfHosts = (options.without ?? options.moves) !== undefined;
+  const scope = isPlanned && !isOfHosts ? projectScope(node, edit.puts, options.about) : undefined;
+  const how = { ...options, scope, keepsConfiguration: leavesPendingOut(node, options, edit.puts) };
   // Planning first lets a role refuse the change before it is written.
   if (isPlanned && [...node.envView().roles.values()].some(hasDemands))
     proposeAfter(node, edit.puts, how);
@@ -197,7 +203,7 @@ export async function editAndPlan(
   if (isPlanned) {
     const proposal = dryRun
       ? proposeAfter(node, edit.puts, how)
-      : proposePresent(node, how.atOnce, how.moves, how.keepsConfiguration);
+      : proposePresent(node, how.atOnce, how);
     const warnings = freshWarnings(proposal.answer.warnings, warningsNow(node), []);
     planned = { ...proposal.answer, warnings: [...unused, ...warnings] };
     if (!dryRun && proposal.isNews) await commit(context, proposal);

@@ -60,7 +60,8 @@ export async function changeServices(
   const { timeoutMs, watchMs = watchMsDefault, noPlan, dryRun, seenPlan } = given;
   const wait = !dryRun && (given.wait || given.watchMs !== undefined);
   const atOnce = given.now === true ? services.map(({ name }) => name) : [];
-  const options = { wait, timeoutMs, noPlan, dryRun, seenPlan, atOnce, changesPlan: true };
+  const about = services.map(({ source }) => source);
+  const options = { wait, timeoutMs, noPlan, dryRun, seenPlan, atOnce, about, changesPlan: true };
   const answer = await editAndPlan(context, options, { ...edit, puts: [...puts, ...also] });
   if (!wait || noPlan) return answer;
   context.progress(changeIsMade, answer.planned?.services);

@@ -3,9 +3,10 @@
  * is certain, with the reason and the last log lines.
  */
 import { withMore } from '../../../crdt/listed.ts';
-import { type HostView, isOnline } from '../../../crdt/model.ts';
+import { shortSource } from '../../../crdt/file/edit-message.ts';
+import { type EnvView, type HostView, isOnline } from '../../../crdt/model.ts';
 import { ClusterError } from '../../base/errors.ts';
-import type { NodeApi } from '../../node-api.ts';
+import { envDoc, type NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { roundedSeconds } from '../../base/format-time.ts';
 import type { ProgressCode } from '../../answers/wire.ts';
@@ -59,6 +60,8 @@ const linesMax = 100;
 export interface Wait {
   /** The services to wait for, or null for all. */
   readonly services: readonly string[] | null;
+  /** The projects whose removed services must stop, besides those of `services`. */
+  readonly projects?: readonly string[];
   /** If undefined, the wait lasts as long as the services make progress. */
   readonly timeoutMs: number | undefined;
   /** How long all instances must stay running and healthy. */
@@ -285,21 +288,28 @@ interface WaitState {
   readonly ongoing: readonly string[];
 }
 
-function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
+function readWaitState(node: NodeApi, wanted: Wait): WaitState {
+  const { services, watchMs } = wanted;
   const all = serviceStatuses(node).map(withoutPastRuns);
   const own = all.filter(({ row }) => services === null || services.includes(row.name));
   const alive = node.hosts().filter(isOnline);
   const onPlan = alive.filter((host) => hasPlan(node, host));
   const behind = alive.filter((host) => !onPlan.includes(host)).map(({ name }) => name);
-  // A host that is busy only because it keeps retrying another service does not block this wait.
-  const others = all.filter((one) => !own.includes(one) && !isServiceHealthy(one.row));
+  // A host that is busy because it keeps retrying or is replacing another service does not block this wait.
+  const others = all.filter(
+    (one) => !own.includes(one) && (!isServiceHealthy(one.row) || isChanging(one)),
+  );
   const unhealthy = new Set(others.map(({ judged }) => judged.host));
+  const known = new Set(all.map(({ row }) => row.name));
+  const isRemovedByOthers = (service: string): boolean =>
+    !known.has(service) && wasOfOtherProject(node, service, wanted);
   const unrelated = new Set(all.filter((one) => !own.includes(one)).map(({ row }) => row.name));
   const right = new Set(own.filter(({ row }) => isServiceHealthy(row)).map(({ row }) => row.name));
   // Retries do not matter for services that are not being waited for, or that already run as desired.
   const isNeedlessRetry = ({ service, state }: InstanceFact): boolean =>
     (unrelated.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
-    (right.has(service) && state === 'failed');
+    (right.has(service) && state === 'failed') ||
+    isRemovedByOthers(service);
   // If the caller did not ask to monitor the services after they start (`watchMs` is 0), wait only for the hosts that
   // run them, not for standby hosts.
   const holders = new Set(own.map(({ judged }) => judged.host));
@@ -316,9 +326,9 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
     .filter((one) => !isHeld(one))
     .map(describePending);
   // Also wait for instances that were scaled down or removed from the file to stop.
-  const known = new Set(all.map(({ row }) => row.name));
   const extra = extraInstances(node)
     .filter(({ service }) => own.some(({ row }) => row.name === service) || !known.has(service))
+    .filter(({ service }) => !isRemovedByOthers(service))
     .map(({ instance, host }) => `${instance} on ${host} to stop`);
   return {
     missing: [...lacking, ...extra, ...late],
@@ -332,6 +342,34 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
       ...own.flatMap(secretWaits),
     ],
   };
+}
+
+/** Whether a removed service belonged only to projects that the wait is not about. */
+function wasOfOtherProject(node: NodeApi, service: string, wanted: Wait): boolean {
+  if (wanted.services === null) return false;
+  const view = node.envView();
+  const owners = formerOwners.getOrInsertComputed(view, () => ownersOfRemoved(node)).get(service);
+  const own = wanted.services
+    .flatMap((name) => view.services.get(name)?.source ?? [])
+    .concat(wanted.projects ?? []);
+  return (
+    own.length > 0 && owners?.isDisjointFrom(new Set([...own, ...own.map(shortSource)])) === true
+  );
+}
+
+const formerOwners = new WeakMap<EnvView, ReadonlyMap<string, ReadonlySet<string>>>();
+
+/** Returns the sources of the removed services, by name. */
+function ownersOfRemoved(node: NodeApi): ReadonlyMap<string, ReadonlySet<string>> {
+  const [reader, owners] = [node.reader(envDoc(node)), new Map<string, Set<string>>()];
+  for (const id of reader.objectIds()) {
+    const [name, source] = [reader.leaf(id, '/name'), reader.leaf(id, '/source')];
+    const isRemoved =
+      reader.leaf(id, '/kind') === 'service' && reader.leaf(id, '/deleted') === true;
+    if (isRemoved && typeof name === 'string' && typeof source === 'string')
+      owners.getOrInsert(name, new Set()).add(source);
+  }
+  return owners;
 }
 
 /** Describes the work in progress of the given services, and of the dependencies and jobs that they wait for. */
