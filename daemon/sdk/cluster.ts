@@ -17,10 +17,12 @@ export { alertsOfAll } from '../health/alerts/alert.ts';
 /** Returns the next time of a cron schedule. */
 export { nextRunMs } from '../exclusive/jobs/due-run.ts';
 /** Whether a name is that of a Compose project. */
-export { isComposeProject } from '../operations/projects/project-settings.ts';
+export { isComposeProject } from '../../crdt/projects/project.ts';
+/** Returns what a project owns, and which projects use it. */
+export { projectOf } from '../../crdt/projects/project.ts';
 /** Returns the writes that record which stored variables take the place of an `env_file`. */
 export { envFilePuts } from '../operations/projects/project-settings.ts';
 /** Whether the environment's feature level lets projects store settings. */
 export { storesSettings } from '../operations/projects/project-settings.ts';
-/** Lists the services of a project. */
-export { servicesOfProject } from '../operations/services/named-service.ts';
+/** Finds a project by the name that a user typed, or throws. */
+export { findProject } from '../operations/projects/find-project.ts';

@@ -13,11 +13,8 @@ import { findHost } from '../../daemon/operations/find-host.ts';
 import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
 import { parseTime, timeParam } from '../../daemon/operations/time-param.ts';
 import type { HostTools } from '../../daemon/operations/tools.ts';
-import {
-  findService,
-  serviceNamed,
-  servicesOfProject,
-} from '../../daemon/operations/services/named-service.ts';
+import { findService, serviceNamed } from '../../daemon/operations/services/named-service.ts';
+import { findProject } from '../../daemon/sdk/cluster.ts';
 
 const params = { before: timeParam.optional() };
 type SearchParams = ParamsOf<(typeof commands)['log search'], typeof params>;
@@ -63,7 +60,7 @@ function filterOf(node: NodeApi, given: SearchParams, nowMs: number): Filter {
   if (given.boots) return { ...span, series: ['records'], sources: ['boot'], limit: pageLinesMax };
   const services = [
     ...(service === undefined ? [] : [serviceNamed(node, service)]),
-    ...(project === undefined ? [] : servicesOfProject(node, project).map(({ name }) => name)),
+    ...(project === undefined ? [] : findProject(node, project).services.map(({ name }) => name)),
   ];
   return {
     ...span,

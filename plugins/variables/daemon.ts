@@ -31,8 +31,9 @@ import {
   envFilePuts,
   isComposeProject,
   storesSettings,
-  servicesOfProject,
   type NodeApi,
+  findProject,
+  projectOf,
 } from '../../daemon/sdk/cluster.ts';
 
 const changeSchema = z.strictObject({
@@ -156,8 +157,7 @@ async function setVariables(
 
 /** Throws NOT_FOUND for a project without services, unless it may be one that is not deployed yet. */
 function servicesOf(node: NodeApi, project: string, mayBeNew: boolean): readonly Service[] {
-  if (!mayBeNew) return servicesOfProject(node, project);
-  return [...node.envView().services.values()].filter(({ source }) => source === project);
+  return (mayBeNew ? projectOf(node.envView(), project) : findProject(node, project)).services;
 }
 
 function looksSecret(name: string, value: string): boolean {

@@ -15,16 +15,13 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { nameSchema } from '../../../crdt/records.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
+import { isComposeProject, projectOf } from '../../../crdt/projects/project.ts';
 import { refuse } from '../../base/errors.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
 import type { ProjectGround } from '../../answers/project.ts';
 
 export function storesSettings(view: EnvView): boolean {
   return levelOf(view.needs) >= projectSettingsLevel;
-}
-
-export function isComposeProject(view: EnvView, source: string): boolean {
-  return view.storage.get(source)?.source === source;
 }
 
 /** Whether an object had a field when the files of its Compose project were last applied. */
@@ -121,14 +118,12 @@ function envFileRecord(view: EnvView, project: string): readonly string[] {
   const { fromEnvFiles, overrides } = settingsOf(view, project);
   if (fromEnvFiles !== null) return fromEnvFiles;
   // Without a record, any variable that is not written in the Compose file may be from any `env_file`.
-  return [...view.services.values()]
-    .filter(({ source }) => source === project)
-    .flatMap(({ name, env }) => {
-      const hidden = Object.keys(env).filter((one) => secretsIn(env[one]).length > 0);
-      return [...localVariables(view, name), ...hidden]
-        .filter((one) => overrides.get(name)?.has(one) !== true)
-        .map((one) => `${name} ${one} *`);
-    });
+  return projectOf(view, project).services.flatMap(({ name, env }) => {
+    const hidden = Object.keys(env).filter((one) => secretsIn(env[one]).length > 0);
+    return [...localVariables(view, name), ...hidden]
+      .filter((one) => overrides.get(name)?.has(one) !== true)
+      .map((one) => `${name} ${one} *`);
+  });
 }
 
 /** Marks a backup schedule as a setting if an edited export changes it. Throws CONFLICT if the project's files define it. */

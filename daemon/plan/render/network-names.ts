@@ -6,6 +6,7 @@ import { clusterName } from '../../../crdt/compose/project-name.ts';
 import { hasOwnAddress } from '../../../crdt/containers/shared-namespaces.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
+import { inSameProject } from '../../../crdt/projects/ownership.ts';
 import type { DesiredInstance, NameTarget } from '../../../plugins/api.ts';
 import { isRoutable, sharesHost } from './render-settings.ts';
 import type { ServiceRoute } from '../../../plugins/routes-api.ts';
@@ -77,7 +78,7 @@ function nameTable(
   for (const name of index.hostnames.keys())
     if (!name.includes('.') && !addresses.has(name)) entryOf(visible, name, () => new Set());
   const targetOf = (name: string, all: readonly Service[]): NameTarget => {
-    const meant = ownNames.has(name) ? all.filter(({ source }) => source === client.source) : all;
+    const meant = ownNames.has(name) ? all.filter((one) => inSameProject(one, client)) : all;
     const onBridge = client.internal === true ? [] : (index.hostnames.get(name) ?? []);
     const isAmbiguous = [...all, ...onBridge].some((one) => !meant.includes(one));
     if (meant.length === 0) {
