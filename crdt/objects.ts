@@ -313,6 +313,10 @@ export interface Provider {
 export interface ImageEntry {
   /** The image name that services use, such as 'demo/site:7.1'. */
   readonly reference: string;
+  /** The project whose version this is. Omitted for the shared version; see `stored-images.ts`. */
+  readonly project?: string;
+  /** For the shared version, the projects whose hosts pull the image themselves instead. */
+  readonly notFor?: readonly string[];
   /** The hash of the OCI image manifest, which lists the image's configuration and layers. */
   readonly manifest: Hash;
   /** The Docker image ID: the 'sha256:…' digest of the image's configuration. */

@@ -52,6 +52,8 @@ const host = z.looseObject({
 
 const image = z.looseObject({
   reference: text,
+  project: text.optional(),
+  notFor: texts.optional(),
   manifest: text,
   imageId: text,
   sizeBytes: z.number().nonnegative(),

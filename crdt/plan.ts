@@ -61,7 +61,7 @@ export interface PlanInputs extends ObjectLists {
   /** The hosts that have a copy of each replicated storage, by its ID. Not included in the hash of the plan's inputs. */
   readonly replicaHosts?: Readonly<Record<string, ReplicaHosts>>;
   /**
-   * The services' images that are stored in the cluster, sorted by reference. Pushing a name again has no effect until
+   * The services' images that are stored in the cluster, sorted by `imageKey`. Pushing a name again has no effect until
    * a new plan is committed.
    */
   readonly images?: readonly ImageEntry[];

@@ -12,13 +12,14 @@ import type { ImageEntry } from './objects.ts';
 import type { PluginSettings } from './plugin-schema.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
 import { approvalPointer } from './approval.ts';
+import { parseImageKey } from './stored-images.ts';
 
 type Policy = 'autoApply' | 'voters' | 'isFrozen' | 'needs' | 'window' | 'approval' | 'failover';
 
 export interface Settings extends PluginSettings, Pick<EnvView, Policy> {
   /** The settings of each host, sorted by host ID. */
   readonly hosts: ReadonlyMap<HostId, HostSettings>;
-  /** The images stored in the cluster, sorted by reference. */
+  /** The images stored in the cluster, sorted by `imageKey`. */
   readonly images: ReadonlyMap<string, ImageEntry>;
   /** The stored cluster port number of each service port, including ports that were removed. */
   readonly numbers: ReadonlyMap<string, number>;
@@ -57,10 +58,7 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
     if (group === 'hosts') {
       readHost(hosts, path, value);
     } else if (group === 'images' && path.length === 1) {
-      const image = imageOf(path[0] ?? '', value);
-      const ports = exposed.get(path[0] ?? '');
-      if (image !== null)
-        images.set(image.reference, ports === undefined ? image : { ...image, ports });
+      readImage(images, path[0]!, value, exposed.get(path[0]!));
     } else if (group === 'exposed' && path.length === 1) {
       // Settings are read in sorted order, and '/exposed' sorts before '/images', so an image's exposed ports are known
       // by the time the image is read.
@@ -122,7 +120,27 @@ export function isPushedImage(value: LeafValue): boolean {
   return Array.isArray(value) && value[4] === pushedOrigin;
 }
 
-function imageOf(reference: string, value: LeafValue): ImageEntry | null {
+function readImage(
+  images: Map<string, ImageEntry>,
+  key: string,
+  value: LeafValue,
+  ports: readonly string[] | undefined,
+): void {
+  const { reference, project } = parseImageKey(key);
+  const image = imageIn(reference, value);
+  // The shared version sorts before those of projects.
+  const shared = images.get(reference);
+  if (image !== null)
+    images.set(key, {
+      ...image,
+      ...(project !== undefined && { project }),
+      ...(ports && { ports }),
+    });
+  else if (project !== undefined && shared !== undefined)
+    images.set(reference, { ...shared, notFor: [...(shared.notFor ?? []), project] });
+}
+
+function imageIn(reference: string, value: LeafValue): ImageEntry | null {
   if (!Array.isArray(value)) return null;
   const [manifest, imageId, sizeBytes, platform, pulledFrom] = value as readonly unknown[];
   if (typeof manifest !== 'string' || !/^[0-9a-f]{64}$/.test(manifest)) return null;

@@ -32,6 +32,7 @@ import { readSettings, type Settings } from './settings.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
 import { inheritProjects } from './projects/project.ts';
 import { referencesOfService } from './projects/users.ts';
+import { imageOf } from './stored-images.ts';
 
 export function buildEnvView(env: string, reader: LeafSource): EnvView {
   return new EnvViewCache(env).update(reader, 'all');
@@ -127,9 +128,7 @@ export class EnvViewCache {
    */
   #isOtherImage(before: Readable | undefined, after: Readable | null): boolean {
     const images = [before, after].map((one) =>
-      one?.kind === 'service'
-        ? this.#settings.images.get((one.object as Service).image)
-        : undefined,
+      one?.kind === 'service' ? imageOf(one.object as Service, this.#settings.images) : undefined,
     );
     return images[0] !== images[1] && images.some((image) => (image?.ports ?? []).length > 0);
   }
@@ -231,7 +230,7 @@ export class EnvViewCache {
     const taken = new Set(numbers.values());
     const all = new Map(numbers);
     for (const service of services.values()) {
-      for (const port of unlistedPortsOf(service, images.get(service.image), backends)) {
+      for (const port of unlistedPortsOf(service, imageOf(service, images), backends)) {
         const key = `${service.name}/${port.name}`;
         const number = freeNumber(key, taken);
         if (number === null) continue;

@@ -10,6 +10,7 @@ import type { Service, ServicePort, ImageEntry } from '../objects.ts';
 import type { PlanHost } from '../plan.ts';
 import { portText } from './bind-addresses.ts';
 import { isContainer } from '../containers/host-services.ts';
+import { imageOf } from '../stored-images.ts';
 
 export interface Claimant {
   readonly image: string;
@@ -71,10 +72,9 @@ export function areNarrowPortsUnknown(hosts: readonly Pick<PlanHost, 'level'>[])
  * the same `images` and `hosts`, taken from the scheduler's inputs, and so gets the same result.
  */
 export function claimsWith(
-  images: readonly Pick<ImageEntry, 'reference' | 'ports'>[] = [],
+  images: readonly Pick<ImageEntry, 'reference' | 'project' | 'notFor' | 'ports'>[] = [],
   hosts: readonly Pick<PlanHost, 'level'>[] = [],
 ): ClaimsOf {
-  const declared = new Map(images.map(({ reference, ports = [] }) => [reference, ports]));
   const isWide = areNarrowPortsUnknown(hosts);
   const known = new Map<Service, readonly HostClaim[]>();
   return (service) => {
@@ -95,7 +95,7 @@ export function claimsWith(
     });
     const own = imageClaim(service);
     const guessed = [
-      ...(hasImagePorts(service) ? (declared.get(service.image) ?? []).flatMap(atAll) : []),
+      ...(hasImagePorts(service) ? (imageOf(service, images)?.ports ?? []).flatMap(atAll) : []),
       ...(own === null ? [] : [own]),
     ];
     const claims = [

@@ -12,6 +12,7 @@ import { commandSource } from '../kinds/object.ts';
 import { isPushedImage } from '../settings.ts';
 import { referencesIn, repositoryOf } from './project-claims.ts';
 import type { ResourceKind } from './references.ts';
+import { manifestIn, parseImageKey } from '../stored-images.ts';
 
 export type Identity = Readonly<Record<'kind' | 'name' | 'source' | 'service' | 'image', string>>;
 
@@ -107,8 +108,8 @@ export class Owners {
   images(): readonly Ownership[] {
     const used = new Set(this.objects.flatMap(({ isDeleted, image }) => (isDeleted ? [] : image)));
     return [...this.#document.leaves('settings')].flatMap(([pointer, value]) => {
-      if (value === null || !pointer.startsWith('/images/')) return [];
-      const name = segmentsOf(pointer)[1]!;
+      if (!pointer.startsWith('/images/') || manifestIn(value) === undefined) return [];
+      const name = parseImageKey(segmentsOf(pointer)[1]!).reference;
       const owner = this.prefixOf(repositoryOf(name)) ?? null;
       if (owner === null && !isPushedImage(value)) return [];
       return { kind: 'image', name, owner, isUsed: used.has(name) } as const;

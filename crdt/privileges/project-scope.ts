@@ -16,6 +16,7 @@ import {
   type GrantKind,
 } from './project-claims.ts';
 import type { Reference } from './references.ts';
+import { parseImageKey } from '../stored-images.ts';
 
 interface ScopeOptions {
   /**
@@ -108,9 +109,11 @@ export class ProjectScope {
     if (ids.length > 0) return ids.every(isOwn);
     return puts.some(({ pointer }) => {
       const [group, name = ''] = segmentsOf(pointer);
-      return group === 'images'
-        ? this.ownsImage(name) || this.#usesImage(name)
-        : group === 'deployments' && this.projects.includes(name);
+      if (group !== 'images') return group === 'deployments' && this.projects.includes(name);
+      const { reference, project } = parseImageKey(name);
+      return project === undefined
+        ? this.ownsImage(reference) || this.#usesImage(reference)
+        : this.projects.includes(project);
     });
   }
 
@@ -265,6 +268,9 @@ export class ProjectScope {
 
   #ofSetting({ pointer }: LeafPut): readonly string[] {
     const [group = '', name = '', service = ''] = segmentsOf(pointer);
+    const { reference, project } = parseImageKey(name);
+    if (project !== undefined && ['images', 'exposed', 'pushed'].includes(group))
+      return this.projects.includes(project) ? [] : [`replace image ${reference} of ${project}`];
     if (group === 'exposed' && this.#document.leaf('settings', pointer) === null) return [];
     if (group === 'images' || group === 'exposed') {
       const isPublic =

@@ -22,6 +22,7 @@ const settingPrivileges: Readonly<Record<string, SettingPrivilege>> = {
   '/needs': 'none',
   '/numbers': 'none',
   '/picks': 'none',
+  '/pushed': 'none',
   '/seenBy': 'none',
   '/voters': 'none',
   '/window': 'none',

@@ -10,6 +10,7 @@ import { isSameValue } from '../same-value.ts';
 import { isProjectStorage } from './ownership.ts';
 import { usesAmong, type ProjectUser } from './users.ts';
 import { commandSource } from '../kinds/object.ts';
+import { imageOf } from '../stored-images.ts';
 
 /**
  * A Compose project, or the services of a desired-state file. The services that commands have created form one as well,
@@ -27,7 +28,7 @@ export interface Project {
   readonly declared: { readonly [K in (typeof declaredKinds)[number]]: readonly ObjectOf<K>[] };
   /** The secrets named PROJECT.NAME. */
   readonly secrets: readonly ObjectOf<'secret'>[];
-  /** The services' images that are stored in the cluster. */
+  /** The stored versions of the images that the services run. */
   readonly images: readonly ImageEntry[];
   /** The stored variables. Plans contain neither them nor the repository. */
   readonly settings: ProjectSettings;
@@ -95,7 +96,6 @@ function derive(configuration: Configuration): Projects {
     listOf(configuration.secrets),
     ({ name }) => /^[^.]+(?=\.)/.exec(name)?.[0],
   );
-  const images = new Map(listOf(configuration.images).map((one) => [one.reference, one]));
   const { users, uses } = usesAmong(all);
   const named = [services, storage, declaredSites, view.gitProjects, view.projectSettings];
   const names = new Set(named.flatMap((map) => [...(map?.keys() ?? [])]));
@@ -115,7 +115,7 @@ function derive(configuration: Configuration): Projects {
           site: declaredSites.get(name) ?? [],
         },
         secrets: secrets.get(name) ?? [],
-        images: [...new Set(own.flatMap(({ image }) => images.get(image) ?? []))],
+        images: [...new Set(own.flatMap((one) => imageOf(one, configuration.images) ?? []))],
         settings: settingsOf(view, name),
         repository: view.gitProjects?.get(name),
         users: users.get(name) ?? [],

@@ -153,10 +153,17 @@ export interface ImagesFound {
     readonly image: string;
     readonly at: 'host' | 'cluster' | 'registry';
     /** The version that the cluster stores. Omitted if it is unknown. */
-    readonly stored?: { readonly imageId: string; readonly createdMs: number };
+    readonly stored?: StoredVersion;
+    /** The versions that projects have instead, by project. */
+    readonly projects?: Readonly<Record<string, StoredVersion>>;
     /** The VOLUME paths of an image on this host. Only other hosts are told. */
     readonly volumes?: readonly string[];
   }[];
+}
+
+export interface StoredVersion {
+  readonly imageId: string;
+  readonly createdMs: number;
 }
 
 export interface WaitingService {

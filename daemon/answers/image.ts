@@ -21,6 +21,12 @@ export interface ImageRow {
   readonly ports?: readonly string[];
 }
 
+/** One version of a tag. A tag is listed once for each of its versions. */
+export interface ListedImage extends ImageRow {
+  /** The projects and desired-state files whose services run this version. */
+  readonly projects?: readonly string[];
+}
+
 export interface ImagesRemovedAnswer extends EditAnswer {
   /** The images that were removed or, with `dryRun`, would be removed. */
   readonly removed: readonly string[];

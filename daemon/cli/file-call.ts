@@ -87,7 +87,8 @@ export async function plannedUploads(
 ): Promise<readonly string[]> {
   if (run.options.context === undefined || params['text'] === undefined) return [];
   const { imagesToUpload } = await import('./compose/local-images.ts');
-  return await imagesToUpload(run, await existingImages(run, input, params), input.images);
+  const images = await existingImages(run, input, params);
+  return await imagesToUpload(run, images, input.images, String(params['source']));
 }
 
 /** Lists the images that a file uses without always building them. */

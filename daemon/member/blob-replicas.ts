@@ -17,6 +17,7 @@ import type { Clock, Log } from '../base/ports.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import { isWitness } from '../../crdt/witness-hosts.ts';
 import { Timers } from '../../plugins/timers.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
 
 export const blobReplicasMin = 2;
 /** Hosts with this role, usually at another site, keep a copy of everything for disaster recovery. */
@@ -37,8 +38,8 @@ export function neededBlobs(
   services: readonly string[] | null = null,
 ): Hash[] {
   const chosen = inputs.services.filter(({ name }) => services?.includes(name) ?? true);
-  const names = new Set(chosen.map(({ image }) => image));
-  const images = (inputs.images ?? []).filter(({ reference }) => names.has(reference));
+  const used = new Set(chosen.map((service) => imageOf(service, inputs.images)));
+  const images = (inputs.images ?? []).filter((image) => used.has(image));
   const ids = new Set(chosen.map(({ id }) => id));
   const former = (inputs.changes ?? [])
     .filter(({ service }) => ids.has(service))

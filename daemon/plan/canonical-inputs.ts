@@ -9,6 +9,7 @@ import {
 } from '../../crdt/kinds/kinds.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
+import { imageKey } from '../../crdt/stored-images.ts';
 
 /** Returns the inputs with all lists sorted and deduplicated. */
 export function canonicalInputs(inputs: PlanInputs): PlanInputs {
@@ -22,9 +23,7 @@ export function canonicalInputs(inputs: PlanInputs): PlanInputs {
       const roles = uniqueBy(host.roles, (role) => role);
       return roles === host.roles ? host : { ...host, roles };
     }),
-    ...(inputs.images === undefined
-      ? {}
-      : { images: uniqueBy(inputs.images, (image) => image.reference) }),
+    ...(inputs.images === undefined ? {} : { images: uniqueBy(inputs.images, imageKey) }),
     numbers: inputs.numbers.toSorted((a, b) => compareText(a[0], b[0]) || a[1] - b[1]),
     previous: uniqueBy(inputs.previous, (placement) => `${placement.service}/${placement.slot}`),
   };

@@ -24,6 +24,7 @@ import type { PlanInputs } from '../../crdt/plan.ts';
 import { withPartsOf } from '../../crdt/shared-parts.ts';
 import { withGiven } from './files/resolve-values.ts';
 import { withDependencyRevisions, withSpreadDependencies } from './rollout/dependency-restarts.ts';
+import { imageKey, imageOf } from '../../crdt/stored-images.ts';
 
 /**
  * Converts the desired state into plan inputs. `committed` contains the inputs of the active plan, or null if there is
@@ -187,7 +188,6 @@ function unreadableOf(problems: EnvView['problems']): ReadonlySet<string> {
 }
 
 function imagesOf(services: readonly Service[], view: EnvView): readonly ImageEntry[] {
-  const references = new Set(services.map((service) => service.image));
-  const held = [...view.images.values()].filter((image) => references.has(image.reference));
-  return held.toSorted((a, b) => compareText(a.reference, b.reference));
+  const held = new Set(services.flatMap((service) => imageOf(service, view.images) ?? []));
+  return [...held].toSorted((a, b) => compareText(imageKey(a), imageKey(b)));
 }

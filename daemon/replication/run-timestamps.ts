@@ -9,6 +9,7 @@ import type { LeafSource } from '../../crdt/document/leaf-source.ts';
 import type { Field } from '../../crdt/kinds/field.ts';
 import { runOnce } from '../../crdt/kinds/run.ts';
 import { serviceKind } from '../../crdt/kinds/service.ts';
+import { imageLeafOf, manifestIn, parseImageKey } from '../../crdt/stored-images.ts';
 
 const since = '/runSince';
 const scheduleLeaves: readonly string[] = ['/run', '/timeZone', '/isEnabled'];
@@ -39,14 +40,20 @@ export function withRunTimestamps(edit: Edit, document: Document, wallMs: number
         concerned.add(object);
   if (concerned.size === 0) return edit;
   const changed = document.differing(edit.puts);
-  const newImages = imagesIn({ puts: changed });
+  const hasNewImage = (object: ObjectId): boolean => {
+    const user = { image: String(leaf(object, '/image')), source: String(leaf(object, '/source')) };
+    const was = imageLeafOf(user, (pointer) => document.leaf('settings', pointer));
+    return (
+      manifestIn(was) !== manifestIn(imageLeafOf(user, (pointer) => leaf('settings', pointer)))
+    );
+  };
   const timestamps = [...concerned].flatMap((object): LeafPut[] => {
     const isOnce = leaf(object, '/run') === runOnce;
     const isNew = changed.some(
       (put) =>
         put.object === object && (isOnce ? isWork(put) : scheduleLeaves.includes(put.pointer)),
     );
-    if (!isNew && !(isOnce && newImages.has(leaf(object, '/image')))) return [];
+    if (!isNew && !(isOnce && hasNewImage(object))) return [];
     const previous = document.leaf(object, since);
     const next = typeof previous === 'number' ? previous + 1 : 0;
     // Always increase the timestamp, so that each change triggers its own run even if two happen within a second or the
@@ -62,8 +69,8 @@ export function withRunTimestamps(edit: Edit, document: Document, wallMs: number
 function imagesIn({ puts }: Pick<Edit, 'puts'>): ReadonlySet<LeafValue> {
   return new Set(
     puts.flatMap(({ object, pointer }) => {
-      const [group, reference] = object === 'settings' ? segmentsOf(pointer) : [];
-      return group === 'images' && reference !== undefined ? [reference] : [];
+      const [group, key] = object === 'settings' ? segmentsOf(pointer) : [];
+      return group === 'images' && key !== undefined ? [parseImageKey(key).reference] : [];
     }),
   );
 }

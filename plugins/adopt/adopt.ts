@@ -26,7 +26,6 @@ import { restoreAbandoned, abandonData, storedPaths } from './earlier-data.ts';
 import { applyDesiredState, applyParsed } from '../../daemon/operations/desired/run-apply.ts';
 import { describeDifference } from '../../daemon/commands/views/project-report.ts';
 import { parse } from '../../daemon/operations/desired/compare-file.ts';
-import { callOf } from '../../daemon/commands/call.ts';
 import { selfHost } from '../../daemon/member/self.ts';
 import type { HostTools } from '../../daemon/operations/tools.ts';
 import type { ParamsOf } from '../../daemon/operations/handle.ts';
@@ -35,6 +34,8 @@ import { protectionOf } from '../../daemon/health/protection/protection.ts';
 import { worldOf } from '../../daemon/health/state/lease-view.ts';
 import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
 import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
+import { imageTagOf } from '../../crdt/projects/image-tags.ts';
+import { storeImage } from '../../daemon/operations/images/image.ts';
 
 type ApplyParams = Parameters<typeof applyDesiredState>[1];
 
@@ -220,11 +221,15 @@ async function prepare(
   const made = node.envView().storage.get(project)!;
   assertMayInitialize(node, made, selfHost(node));
   for (const [image, id] of images) {
-    const { services } = node.envView();
-    if (services.values().some((one) => one.image === image)) continue;
+    const tag = imageTagOf(node.envView(), { image, source: project });
+    const isUsed = node
+      .envView()
+      .services.values()
+      .some((one) => one.image === image);
+    if (tag.project === undefined && isUsed) continue;
     // Docker Compose may have given a built image another name.
     if (!image.includes('@')) await docker('tag', id, image);
-    await context.remote(node.self.host, callOf('image/push', { image }));
+    await storeImage(context, tag);
   }
   return made;
 }

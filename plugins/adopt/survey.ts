@@ -29,6 +29,7 @@ import { runtimeOf } from '../../daemon/operations/images/image.ts';
 import { callOf } from '../../daemon/commands/call.ts';
 import { notFound } from '../../daemon/base/only-match.ts';
 import { selfHost } from '../../daemon/member/self.ts';
+import { boundariesLevel, levelOf } from '../../crdt/levels.ts';
 
 export interface Survey {
   readonly request: Request;
@@ -199,7 +200,8 @@ async function assertSameImage(
       `${nameOf(container)} does not run the image that is now named ${image}`,
       `run \`docker compose up -d --force-recreate\` to update it${isKept ? `, or \`docker tag ${container.Image.slice(7, 19)} ${image}\` to keep its version` : ''}`,
     );
-  const { images, services } = nodeOf(context).envView();
+  const { images, services, needs } = nodeOf(context).envView();
+  if (levelOf(needs) >= boundariesLevel) return;
   const [stored, user] = [images.get(image), services.values().find((one) => one.image === image)];
   if (
     stored &&

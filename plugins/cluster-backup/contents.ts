@@ -2,6 +2,8 @@
 import { z } from 'zod';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { nameSchema, operatorSchema } from '../../crdt/records.ts';
+import { manifestIn, parseImageKey } from '../../crdt/stored-images.ts';
+import { segmentsOf } from '../../crdt/document/leaves.ts';
 
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const { publicKey, rights, sealed, totp, isToken, expiresAt, group } = operatorSchema.shape;
@@ -45,8 +47,17 @@ export function putsOf(fields: string): readonly LeafPut[] {
 }
 
 export function countsOf({ fields, operators, hosts }: Contents): Record<string, number> {
+  const images = new Set<string>();
   const nouns = fields.flatMap(putsOf).flatMap(({ object, pointer, value }) => {
-    if (object === 'settings') return pointer.startsWith('/images/') ? 'image' : [];
+    if (object === 'settings') {
+      const manifest = pointer.startsWith('/images/') ? manifestIn(value) : undefined;
+      if (manifest === undefined) return [];
+      // Projects that run the same version of a tag each have a record of it.
+      const version = `${parseImageKey(segmentsOf(pointer)[1]!).reference} ${manifest}`;
+      if (images.has(version)) return [];
+      images.add(version);
+      return 'image';
+    }
     return pointer === '/kind' ? String(value) : [];
   });
   const groups = Map.groupBy(nouns.toSorted(), (noun) => noun);

@@ -23,6 +23,7 @@ import { isoTime } from '../../daemon/base/format-time.ts';
 import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
 import { totpRequirement } from '../../daemon/trust/second-factor.ts';
 import type { RosterAccess } from '../../daemon/trust/roster-access.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
 
 /** Settings that describe the hosts or the operation of this cluster, and would be wrong in another. */
 const localSettings = [
@@ -39,7 +40,7 @@ const localSettings = [
   '/upgrade',
   '/voters',
 ];
-const imageSettings = ['/images', '/exposed'];
+const imageSettings = ['/images', '/exposed', '/pushed'];
 
 export interface BackupOptions {
   readonly file: string;
@@ -133,7 +134,9 @@ export function fieldsOf(reader: LeafSource, hasImages: boolean): string[] {
 
 function omissions(node: NodeApi, hasImages: boolean, lost: readonly string[]): string[] {
   const view = node.envView();
-  const used = new Set([...view.services.values()].map(({ image }) => image));
+  const used = [...view.services.values()].flatMap(
+    (one) => imageOf(one, view.images)?.reference ?? [],
+  );
   const line = (what: string, names: Iterable<string>, more: string): string[] => {
     const all = [...new Set(names)].toSorted();
     return all.length === 0 ? [] : [`${what} (${firstOf(all)}): ${more}`];
@@ -142,7 +145,7 @@ function omissions(node: NodeApi, hasImages: boolean, lost: readonly string[]): 
     'the data of storage and volumes, the history, and certificates from ACME',
     ...line(
       'stored images',
-      [...view.images.keys()].filter((image) => !hasImages && used.has(image)),
+      hasImages ? [] : used,
       'hosts will pull them from their registries, unless the backup is made with --images',
     ),
     ...line(

@@ -12,6 +12,7 @@ import { projectOf, declaredKinds } from '../../crdt/projects/project.ts';
 import type { GitProject, GitRecord } from './schema.ts';
 import { randomToken } from '../../daemon/trust/text-forms.ts';
 import { systemCrypto } from '../../daemon/base/crypto.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
 
 export function isBuiltImage(project: string, image: string): boolean {
   return image.startsWith(`${project}-`);
@@ -24,7 +25,7 @@ export function fingerprintOf(view: EnvView, project: string): readonly string[]
   const objects = declaredKinds.flatMap((kind) =>
     projectOf(view, project).declared[kind].map((one) => {
       const isBuilt = 'image' in one && isBuiltImage(project, one.image);
-      const image = isBuilt ? view.images.get(one.image)?.imageId : null;
+      const image = isBuilt ? imageOf(one, view.images)?.imageId : null;
       return line(`${kind} ${one.name}`, { ...objectInFile(kind, one), imageVersion: image });
     }),
   );

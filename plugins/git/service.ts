@@ -10,6 +10,7 @@ import { limitFlags } from './build-limits.ts';
 import { BadCommit, Remote } from './remote.ts';
 import { findGitProject, gitTopic } from './status.ts';
 import { directoriesKey, readRepository } from './read-repository.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
 
 export type { Remote } from './remote.ts';
 
@@ -29,7 +30,7 @@ export const gitProjects = {
 export function rebuildPuts(view: EnvView): readonly LeafPut[] {
   return [...(view.gitProjects?.values() ?? [])].flatMap(({ project, fingerprint }) => {
     const unbuilt = projectOf(view, project).services.filter(
-      ({ image }) => isBuiltImage(project, image) && !view.images.has(image),
+      (one) => isBuiltImage(project, one.image) && !imageOf(one, view.images),
     );
     if (unbuilt.length === 0 || fingerprint === null) return [];
     const isUnbuilt = (line: string): boolean =>

@@ -25,6 +25,7 @@ import { instancesOf } from '../../daemon/health/state/host-rows.ts';
 import { serviceNamed } from '../../daemon/operations/services/named-service.ts';
 import { instancesOfForks } from '../forks/service.ts';
 import { findProject } from '../../daemon/operations/projects/find-project.ts';
+import { boundariesLevel, levelOf } from '../../crdt/levels.ts';
 
 const planWaitMs = 5_000;
 
@@ -95,13 +96,14 @@ export class Limits {
     }
   }
 
-  image(name: string): void {
+  /** `isShared` is false if only the project's own version of the image is written. */
+  image(name: string, isShared = true): void {
     this.require(
       this.scope.ownsImage(name),
       this.scope.describe(this.scope.projects[0]!, ['image', name]),
     );
     this.require(
-      !this.scope.othersImages().includes(name),
+      !isShared || !this.scope.othersImages().includes(name),
       `replace image ${name}, which another project uses`,
     );
   }
@@ -151,7 +153,8 @@ export async function checkFile(
   const built = Object.keys(looks).filter((image) =>
     ['built', 'later'].includes(String(looks[image])),
   );
-  for (const image of [...built, ...Object.keys(uploaded)]) limits.image(image);
+  const isShared = levelOf(node.envView().needs) < boundariesLevel;
+  for (const image of [...built, ...Object.keys(uploaded)]) limits.image(image, isShared);
   // A rollback takes its file from the project's own history.
   if (context.editing?.call === 'project/rollback') return null;
   if (!dryRun) limits.uploads(file.services.flatMap((service) => carriedBlobs(service)));

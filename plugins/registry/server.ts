@@ -112,7 +112,9 @@ function forDockerClient(error: ClusterError, env: string): ClusterError {
 async function read(call: Call, kind: string): Promise<void> {
   const { host, uploads, name, item, request, response, signal } = call;
   const { images } = host.member.node.envView();
-  const own = [...images.values()].filter(({ reference }) => reference.startsWith(`${name}:`));
+  const own = [...images.values()].filter(
+    ({ reference, project }) => project === undefined && reference.startsWith(`${name}:`),
+  );
   if (kind === 'tags') {
     const tags = own.map(({ reference }) => reference.slice(name.length + 1)).toSorted();
     return sendJson(response, 200, { name: name.slice(name.indexOf('/') + 1), tags });

@@ -10,13 +10,14 @@ import { regularMembers } from '../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { replicaHostsOf } from '../../daemon/member/blob-replicas.ts';
 import type { ImageRow } from '../../daemon/answers/image.ts';
-import { withImagePorts } from '../../daemon/operations/images/image-config.ts';
+import { completeImagePuts } from '../../daemon/operations/images/image-config.ts';
 import { convertImage } from '../../daemon/operations/images/convert-image.ts';
 import { imageUsers, removalPuts } from '../../daemon/operations/images/unused-images.ts';
 import { pushPrefix, putOf, recordPush } from '../../daemon/operations/images/image.ts';
 import { refuseUnrunnable } from '../../daemon/operations/images/image-hosts.ts';
 import { callOf } from '../../daemon/commands/call.ts';
 import type { ParamsOf } from '../../daemon/operations/handle.ts';
+import { imageKey, versionsOf } from '../../crdt/stored-images.ts';
 
 const tagsKept = 10;
 
@@ -35,7 +36,7 @@ export async function tagImage(
   refuseUnrunnable(context, users, new Map([[image, row.platform!]]));
   if (dryRun) return row;
   await copyToOtherHost(context, row.manifest as Hash);
-  const added = await withImagePorts(context, [putOf(node, row, true)]);
+  const added = await completeImagePuts(context, [putOf(node, row, true)]);
   const puts = [...added, ...removalPuts(node, oldTags(node, image))];
   await recordPush(context, { wait: true, timeoutMs: 60_000 }, image, puts);
   return row;
@@ -69,5 +70,7 @@ function oldTags(node: NodeApi, image: string): readonly string[] {
     .edits()
     .flatMap(({ message }) => (message.startsWith(prefix) ? message.slice(pushPrefix.length) : []))
     .filter((one) => images.has(one));
-  return [...new Set([image, ...pushed])].slice(tagsKept).filter((one) => !users.has(one));
+  return [...new Set([image, ...pushed])]
+    .slice(tagsKept)
+    .filter((one) => versionsOf(one, images).every((version) => !users.has(imageKey(version))));
 }

@@ -29,18 +29,20 @@ import { automationSecretsOf } from '../tokens/service.ts';
 import { previousVersionsOf } from '../../daemon/plan/rollout/rollout-records.ts';
 import { rolesOfHost } from '../../daemon/plan/files/host-secrets.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
 
 /** Lists the images that hosts pull themselves because the cluster does not store them, also for a rollback. */
 const pulledImages = memoized(
   ({ services, images = [], changes = [] }: PlanInputs): { image: string; role: string }[] => {
-    const stored = new Set(images.map(({ reference }) => reference));
     const roles = new Map(services.map(({ id, role }) => [id, role]));
     const previous = changes
       .flatMap(previousVersionsOf)
       .flatMap(({ former: { id, image, role }, formerImage }) =>
         formerImage === null ? { image, role: roles.get(id) ?? role } : [],
       );
-    return [...services.filter(({ image }) => !stored.has(image)), ...previous].filter(isContainer);
+    return [...services.filter((one) => imageOf(one, images) === undefined), ...previous].filter(
+      isContainer,
+    );
   },
 );
 

@@ -9,12 +9,13 @@ import { storageKey } from './host/running-storage.ts';
 import { storagePorts } from './operations/connect.ts';
 import { storageOperations } from './operations/storage.ts';
 import { servicesAffecting, updateLabel } from '../../daemon/plan/rollout/migrations.ts';
-import { imageOf, rolloutOf } from '../../daemon/plan/rollout/rollout-records.ts';
+import { rolloutOf } from '../../daemon/plan/rollout/rollout-records.ts';
 import { revisionOf } from '../../daemon/plan/rollout/revisions.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { systemCrypto } from '../../daemon/base/crypto.ts';
 import { lastApplied, openDeployment } from '../../daemon/operations/deployments/deployments.ts';
 import { withReconcile } from '../../daemon/process/reconcile/reconciler.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
 
 const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
 const withoutRestarts = memoized(({ runAsked: _run, ...service }: Service): Service => ({

@@ -9,6 +9,8 @@ import { envDoc, type NodeApi } from '../../daemon/node-api.ts';
 import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
 import { logCommand, restoreAdvice } from '../../daemon/answers/deployment.ts';
 import { editDocument } from '../../daemon/operations/edit-document.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
 
 const rejectedMax = 50;
 
@@ -21,14 +23,14 @@ export function rejectedImages(node: NodeApi, project: string): readonly string[
   return namesIn(node.reader(envDoc(node)).leaf('settings', pointerFor(project)));
 }
 
-function imagesOf({ services, images }: EnvView, project: string): ReadonlySet<string> {
-  const pulled = [...services.values()].filter(
-    ({ source, image }) => source === project && !image.startsWith(`${project}-`),
-  );
+function imagesOf(view: EnvView, project: string): ReadonlySet<string> {
+  const { services } = projectOf(view, project);
   return new Set(
-    pulled.flatMap(
-      (one) => images.get(one.image)?.imageId ?? one.imageVersion?.split('@')[1] ?? [],
-    ),
+    services
+      .filter(({ image }) => !image.startsWith(`${project}-`))
+      .flatMap(
+        (one) => imageOf(one, view.images)?.imageId ?? one.imageVersion?.split('@')[1] ?? [],
+      ),
   );
 }
 

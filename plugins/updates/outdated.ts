@@ -17,6 +17,7 @@ import { runtimeOf } from '../../daemon/operations/images/image.ts';
 import { nearestHost } from '../../daemon/operations/find-host.ts';
 import { reportStep } from '../../daemon/operations/progress.ts';
 import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
 
 /** How many registries are asked at once for one project, and for how long a call begins new checks. */
 const [registriesMax, callMsMax] = [4, 600_000];
@@ -38,7 +39,9 @@ export async function outdatedImages(
     .filter(({ image, source }) => !(image.startsWith(`${source}-`) && !/[/:]/.test(image)))
     .filter(({ image }) => !ownRegistries.includes(registryOf(image)));
   const rows: OutdatedRow[] = [];
-  const byVersion = Map.groupBy(services, ({ image, imageVersion }) => imageVersion ?? image);
+  const byVersion = Map.groupBy(services, (one) =>
+    [one.imageVersion ?? one.image, imageOf(one, view.images)?.manifest].join(' '),
+  );
   const endMs = context.clock.monotonicMs() + callMsMax;
   const check = async (service: Service) => {
     const { image } = service;
@@ -80,7 +83,7 @@ function noNews(image: string): Omit<OutdatedRow, 'project' | 'window'> {
 async function checkImage(
   context: OperationContext,
   memory: RegistryMemory,
-  { image, imageVersion = image }: Service,
+  { image, source, imageVersion = image }: Service,
 ) {
   const { clock, signal } = context;
   reportStep(context, `checking ${image}`);
@@ -90,8 +93,8 @@ async function checkImage(
     const registry = new RegistryClient(image, { ...access, memory, clock, signal });
     const [digest, [, pinned]] = [await registry.digest(), imageVersion.split('@')];
     const node = nodeOf(context);
-    const stored = node.envView().images.get(image);
-    const planned = node.committedPlan()?.inputs.images?.find((one) => one.reference === image);
+    const stored = imageOf({ image, source }, node.envView().images);
+    const planned = imageOf({ image, source }, node.committedPlan()?.inputs.images);
     if (stored !== undefined && planned !== undefined && planned.imageId !== stored.imageId)
       row = { ...row, error: 'another version is saved but not deployed; see `trellis plan`' };
     else if (stored !== undefined) {

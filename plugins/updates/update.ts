@@ -12,15 +12,19 @@ import type { OutdatedRow, UpdateAnswer } from './answers.ts';
 import { registryHost } from './outdated.ts';
 import { declaredMajors, hasVersionTag } from './versions.ts';
 import { describeFailure, rejectedImages, rejectImages } from './outcome.ts';
-import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { editAndPlan, proposeAfter } from '../../daemon/operations/planning/planning.ts';
 import { tryDocument } from '../../daemon/operations/edit-document.ts';
 import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
 import { putOf } from '../../daemon/operations/images/image.ts';
-import { readConfig, withImagePorts } from '../../daemon/operations/images/image-config.ts';
+import { readConfig, completeImagePuts } from '../../daemon/operations/images/image-config.ts';
 import { callOf } from '../../daemon/commands/call.ts';
 import { runOn } from '../../daemon/operations/find-host.ts';
 import type { ParamsOf } from '../../daemon/operations/handle.ts';
 import { deploymentsOf, isAutomation } from '../../daemon/operations/deployments/deployments.ts';
+import { imageKey, imageOf } from '../../crdt/stored-images.ts';
+import { imageTagOf } from '../../crdt/projects/image-tags.ts';
+import { projectOf } from '../../crdt/projects/project.ts';
+import { removableImages, removalPuts } from '../../daemon/operations/images/unused-images.ts';
 
 type Params = ParamsOf<(typeof commands)['image update']>;
 
@@ -42,7 +46,10 @@ export async function updateImages(
     if (typeof result === 'string') skipped.push(`skipped ${row.image}: ${result}`);
     if (
       !Array.isArray(result) ||
-      rejected.includes(viewAfter(node, result).images.get(row.image)?.imageId ?? '')
+      rejected.includes(
+        imageOf({ image: row.image, source: project }, viewAfter(node, result).images)?.imageId ??
+          '',
+      )
     )
       continue;
     puts.push(...result);
@@ -50,7 +57,11 @@ export async function updateImages(
   }
   const updated = chosen.map(({ image }) => image);
   if (updated.length === 0) return { updated, skipped, snapshot: null };
-  const edit = { message: `update ${firstOf(updated)} in ${project}`.slice(0, 400), puts };
+  const unused = await removableImages(context, proposeAfter(node, puts).inputs, puts);
+  const edit = {
+    message: `update ${firstOf(updated)} in ${project}`.slice(0, 400),
+    puts: [...puts, ...removalPuts(node, unused)],
+  };
   tryDocument(context, edit);
   // The call is repeated for each confirmation, so ask before taking a snapshot.
   const { deploying, review } = context.editing!;
@@ -83,12 +94,17 @@ async function fetchUpdate(
   isForced: boolean,
 ): Promise<LeafPut[] | string> {
   const [node, { project, image, movedTo }] = [nodeOf(context), row];
-  const stored = node.envView().images.get(image);
-  const users = [...node.envView().services.values()].filter((one) => one.image === image);
-  const own = users.filter(({ source }) => source === project);
+  const view = node.envView();
+  const { services, repository } = projectOf(view, project);
+  const own = services.filter((one) => one.image === image);
+  const user = { image, source: project };
+  const [stored, tag] = [imageOf(user, view.images), imageTagOf(view, user)];
+  const users = [...view.services.values()].filter(
+    (one) => imageKey(imageTagOf(view, one)) === imageKey(tag),
+  );
   const force = `; to update it anyway, run \`trellis image update ${project} --force\``;
   // A Git project has no file to apply.
-  const withPull = node.envView().gitProjects?.has(project) !== true;
+  const withPull = repository === undefined;
   if (image.includes('@')) return 'its file names a digest';
   if (!own.some(({ isEnabled }) => isEnabled)) return 'its services are stopped';
   if (stored !== undefined && own.length < users.length)
@@ -105,12 +121,12 @@ async function fetchUpdate(
   // A pull by digest leaves the engine's own tag alone, which the next `apply` on that host would otherwise deploy.
   const call = callOf('image/fetch', { image: `${imageWithoutTag(image)}@${movedTo}` });
   const fetched = await runOn(context, registryHost(context), call);
-  const next = { ...fetched, reference: image, manifest: fetched.manifest as Hash };
+  const next = { ...fetched, ...tag, manifest: fetched.manifest as Hash };
   if (stored.platform !== undefined && next.platform !== stored.platform)
     return `it is for another platform; ${withPull ? 'run `trellis apply --pull`' : 'commit another tag'}`;
   if (!isSafe && (await readConfig(context, next, declaredMajors)) !== majors)
     return `the new image has another major version${force}`;
-  return [...(await withImagePorts(context, [putOf(node, next)]))];
+  return [...(await completeImagePuts(context, [putOf(node, next)]))];
 }
 
 /** Returns the ID of the snapshot, or null in a dry run. */

@@ -3,6 +3,7 @@ import { ClusterError } from '../../daemon/base/errors.ts';
 import type { ChangeList, PromoteAnswer } from '../../plugins/promotion/answers.ts';
 import { PageWorld, type Actor } from './world.ts';
 import { hostile } from './small.ts';
+import { knownLevel } from '../../crdt/levels.ts';
 
 export const shop = { role: 'web', image: 'demo/shop:1' };
 
@@ -14,11 +15,12 @@ export class Chained {
   }
 
   /** `envs` has the environment of each host, latest first. */
-  static async make(envs = ['prod', 'staging']): Promise<Chained> {
+  static async make(envs = ['prod', 'staging'], level = knownLevel): Promise<Chained> {
     const startWallMs = Date.now() - 3_600_000;
     const world = await PageWorld.make('shop', {
       hostCount: envs.length,
       envs,
+      level,
       roles: ['web'],
       startWallMs,
     });

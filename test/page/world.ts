@@ -56,6 +56,8 @@ export interface PageWorldOptions {
   readonly roles?: readonly string[];
   /** The environment of each host, by index. Defaults to 'prod'. There is no chain until a test calls `env/chain`. */
   readonly envs?: readonly string[];
+  /** The feature level of every environment. Defaults to that of this release. */
+  readonly level?: number;
   /** When the cluster was created. */
   readonly startWallMs: number;
   /** The number of full nodes. The remaining hosts are lightweight simulations. Defaults to all hosts. */
@@ -101,12 +103,12 @@ export class PageWorld {
       world
         .host(0)
         .node.hosts()
-        .some(({ level }) => level === undefined);
+        .some((host) => host.level === undefined);
     for (let round = 0; round < 60 && isUnheard(); round++) world.pass(10_000);
     // A new cluster starts at the highest feature level that its release supports.
-    const { envs = ['prod'] } = options;
+    const { envs = ['prod'], level = knownLevel } = options;
     for (const host of new Set(envs.map((env) => envs.indexOf(env))))
-      await world.call('env/set', { key: 'level', value: String(knownLevel) }, { host });
+      await world.call('env/set', { key: 'level', value: String(level) }, { host });
     return world;
   }
 

@@ -19,6 +19,7 @@ export async function imagesToUpload(
   run: Run,
   images: readonly string[],
   project: ProjectImages | undefined,
+  source: string,
 ): Promise<readonly string[]> {
   const local = new Map(images.map((image) => [image, localImage(run, image)]));
   const present = [...local.keys()].filter((image) => local.get(image) !== null);
@@ -30,7 +31,9 @@ export async function imagesToUpload(
   });
   if (answer === null) return [];
   return present.filter((image) => {
-    const { at, stored } = answer.found.find((one) => one.image === image) ?? {};
+    const found = answer.found.find((one) => one.image === image);
+    const own = new Map(Object.entries(found?.projects ?? {})).get(source);
+    const [at, stored] = [found?.at, own ?? found?.stored];
     const isNeverPulled = project?.looks.get(image) === 'never';
     const isBuilt = project?.builds.some((build) => build.image === image) === true;
     if (at === undefined) return true;

@@ -3,6 +3,7 @@ import type { ImagesFound } from '../../answers/apply.ts';
 import type { EditAnswer } from '../../answers/edit.ts';
 import type {
   ImageRow,
+  ListedImage,
   ImagesRemovedAnswer,
   VolumeRow,
   VolumesRemovedAnswer,
@@ -226,7 +227,7 @@ export const containerCommands = section('services', {
   'image push': command({
     summary: 'Push a local image to the cluster',
     about:
-      "Hosts then fetch the image's layers from each other, so no registry is needed. In a context, the image comes from the Docker on your machine.",
+      "Hosts then fetch the image's layers from each other, so no registry is needed. A project that runs the tag keeps its version until it is deployed. In a context, the image comes from the Docker on your machine.",
     ...mutation('operator'),
     timeLimitMs: transferTimeLimitMs,
     positionals: [imageArg],
@@ -248,10 +249,10 @@ export const containerCommands = section('services', {
     handler: 'image-push',
   }),
   'image ls': command({
-    summary: 'List the images stored in the cluster',
+    summary: 'List the images stored in the cluster, and the projects that run them',
     ...readOnlyAccess,
     examples: ['trellis image ls'],
-    answer: typed<readonly ImageRow[]>(),
+    answer: typed<readonly ListedImage[]>(),
     view: imageLs,
   }),
   'image rm': command({

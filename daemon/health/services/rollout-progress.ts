@@ -14,7 +14,7 @@ import { hostNames } from '../../member/host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { blockingDependency } from '../../plan/rollout/rollout-order.ts';
 import { migrationWarning } from '../../plan/rollout/migrations.ts';
-import { imageOf, type RollbackTarget } from '../../plan/rollout/rollout-records.ts';
+import { type RollbackTarget } from '../../plan/rollout/rollout-records.ts';
 import { slotKey } from '../../plan/failover/failover-input.ts';
 import { Goals, hasRejectedTarget, type Goal } from '../../plan/rollout/rollout-goals.ts';
 import { orderOf } from '../../plan/rollout/replacement.ts';
@@ -31,6 +31,7 @@ import type { ChangeAnswer, ChangedSlot } from '../../answers/rollout.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /** How many recent configuration changes to search for the one that started a rollout. */
 const editsMax = 200;

@@ -39,6 +39,8 @@ import {
 } from './mounted-data.ts';
 import { viewWithRemoved } from './removed-projects.ts';
 import { aliveHosts } from '../../exclusive/members.ts';
+import { imageKey, imageOf } from '../../../crdt/stored-images.ts';
+import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
 
 export interface DataChange extends UnusedFiles {
   readonly text: string;
@@ -85,7 +87,7 @@ function rolledBackVersions(
     if (saved === undefined) return [];
     const isLeftAlone =
       next !== undefined &&
-      imageOf(was, saved) === imageOf(now, next) &&
+      imageIdOf(was, saved) === imageIdOf(now, next) &&
       isSameValue(saved.update, next.update) &&
       isSameValue(saved, withContainerSettingsOf(next, saved));
     return isLeftAlone ? [] : { service: withContainerSettingsOf(former, saved), formerImage };
@@ -94,7 +96,7 @@ function rolledBackVersions(
   const [services, images] = [new Map(was.services), new Map(was.images)];
   for (const { service, formerImage } of found) {
     services.set(service.name, service);
-    if (formerImage !== null) images.set(service.image, formerImage);
+    if (formerImage !== null) images.set(imageKey(imageTagOf(was, service)), formerImage);
   }
   return { view: { ...was, services, images }, services: found.map(({ service }) => service) };
 }
@@ -132,15 +134,17 @@ export function ticketOf(changes: readonly DataChange[]): string {
   return hex(systemCrypto.sha256(Buffer.from(text.join('\n')))).slice(0, 16);
 }
 
-function imageOf(view: EnvView, service: Service | undefined): string | undefined {
-  return view.images.get(service?.image ?? '')?.imageId ?? service?.imageVersion ?? service?.image;
+function imageIdOf(view: EnvView, service: Service | undefined): string | undefined {
+  return (
+    service && (imageOf(service, view.images)?.imageId ?? service.imageVersion ?? service.image)
+  );
 }
 
 function isChanged(before: EnvView, after: EnvView, name: string): boolean {
   const [was, now] = [before.services.get(name), after.services.get(name)];
   const dataOf = (view: EnvView, service: Service | undefined): string => {
     const { follows, mounts, imageVolumes, keeps, carries, ...rest } = service ?? ({} as Service);
-    const others = [rest.hostPaths, rest.networkVolumes, rest.tmpfs, imageOf(view, service)];
+    const others = [rest.hostPaths, rest.networkVolumes, rest.tmpfs, imageIdOf(view, service)];
     return JSON.stringify([
       follows,
       mounts,
@@ -165,7 +169,7 @@ async function sidesOf(
   const added = [...after.services.keys()].filter((name) => !before.services.has(name));
   for (const name of [...names, ...added]) {
     const [old, next] = [before.services.get(name), after.services.get(name)];
-    const isSameImage = imageOf(before, old) === imageOf(after, next);
+    const isSameImage = imageIdOf(before, old) === imageIdOf(after, next);
     let from = old && (await declaredVolumes(context, before, old));
     if (old && next && !isSameImage) from ??= await volumesOnHosts(context, old);
     // The new image is pulled only if the old one has a volume that could move.

@@ -16,6 +16,7 @@ import { automaticSnapshots, deploymentsOf, isAutomation } from './deployments.t
 import { propose } from '../../health/plans/proposal.ts';
 import { ProjectHistory } from '../history/project-history.ts';
 import { compareDefinitions } from '../history/compare-definitions.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 const [linesMax, lineCharsMax, servicesMax] = [10, 600, 200];
 
@@ -48,7 +49,7 @@ export function deployedBy(node: NodeApi, edit: Edit): ReadonlyMap<string, reado
   const changed = [...after.services.values()].filter((service) => {
     const old = before.services.get(service.name);
     if (old === undefined || users.includes(service.name)) return true;
-    if (before.images.get(old.image)?.imageId !== after.images.get(service.image)?.imageId)
+    if (imageOf(old, before.images)?.imageId !== imageOf(service, after.images)?.imageId)
       return true;
     return old !== service && !isSameValue(definitionOf(old), definitionOf(service));
   });

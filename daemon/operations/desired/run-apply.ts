@@ -15,13 +15,15 @@ import { countdown, waitForSpread } from '../until.ts';
 import {
   hasRegistry,
   imagesOf,
+  noImages,
+  referencesOf,
   unseenOf,
   type PullPolicies,
   type ImagesOfFile,
 } from '../images/apply-images.ts';
 import { importImages } from '../images/fetch-images.ts';
 import { waitForCopies } from '../images/image.ts';
-import { withImagePorts, expectedImages } from '../images/image-config.ts';
+import { completeImagePuts, expectedImages } from '../images/image-config.ts';
 import { editAndRemoveImages } from '../images/unused-images.ts';
 import { hostPathWarnings } from './host-path-warnings.ts';
 import { runningServices } from './running-services.ts';
@@ -100,15 +102,6 @@ interface ParsedFile {
   readonly beforeWrite?: (edit: Edit) => Edit | Promise<Edit>;
 }
 
-const noImages: ImagesOfFile = {
-  here: [],
-  due: [],
-  far: [],
-  unseen: [],
-  platforms: new Map(),
-  isLookedFor: false,
-};
-
 export async function applyParsed(
   context: OperationContext,
   given: ApplyParams,
@@ -120,12 +113,15 @@ export async function applyParsed(
   const compared = compare(context, params, file, was);
   const { result } = compared;
   await yieldToEventLoop();
-  const found = hasImages ? noImages : await imagesOf(context, node, file, given);
-  const images = given.noPush ? [] : found.here;
   const views = appliedTo(node, file, result);
+  const found = hasImages ? noImages : await imagesOf(context, file, views.after, given);
+  const images = given.noPush ? [] : found.here;
   const first = await planInitialization(context, node, views, given);
   await yieldToEventLoop();
-  const expected = [...result.edit.puts, ...(await expectedImages(context, images, file.services))];
+  const expected = [
+    ...result.edit.puts,
+    ...(await expectedImages(context, { ...found, here: images })),
+  ];
   const atOnce = given.now ? [...namesIn(file), ...usersIn(node, file, given.set)] : [];
   const proposal = proposeAfter(node, withInitialHosts(node, expected, first), { atOnce });
   for (const hooks of operationHooks)
@@ -145,7 +141,7 @@ export async function applyParsed(
     ...editSummary(node, compared),
     ...notes,
     unused,
-    pushed: images,
+    pushed: referencesOf(images),
     plan: proposed,
   };
   const survival = await survivalNotes(context, proposal, given.source, relevant.warnings);
@@ -157,7 +153,11 @@ export async function applyParsed(
   const brought = given.noPush
     ? { images: [], puts: [], file }
     : await importImages(context, file, found, wanted);
-  const carried = await withImagePorts(context, brought.puts, hasImages ? [] : file.services);
+  const carried = await completeImagePuts(
+    context,
+    [...found.taken, ...brought.puts],
+    found.services,
+  );
   // Fetching images can take a long time. If the desired state changed in the meantime, compare the file again.
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
@@ -307,9 +307,9 @@ export async function planFile(
   const { result } = compare(context, params, file);
   await yieldToEventLoop();
   const { puts } = result.edit;
-  const images = await imagesOf(context, node, file, given);
-  const expected = await expectedImages(context, images.here, file.services);
   const views = appliedTo(node, file, result);
+  const images = await imagesOf(context, file, views.after, given);
+  const expected = await expectedImages(context, images);
   const first = await planInitialization(context, node, views, given);
   const proposal = proposeAfter(node, withInitialHosts(node, [...puts, ...expected], first));
   for (const hooks of operationHooks)
@@ -355,7 +355,7 @@ function editSummary(
 
 /** Throws CONFLICT if other hosts would have no way to get one of the images. */
 function refuseUnpushed({ here }: ImagesOfFile): void {
-  const only = here.filter((image) => !hasRegistry(image));
+  const only = referencesOf(here).filter((image) => !hasRegistry(image));
   if (only.length === 0) return;
   refuse(
     `only this host has these images, so other hosts cannot get them: ${only.join(', ')}`,

@@ -5,6 +5,7 @@
 import type { Blobs } from '../../../plugins/api.ts';
 import { referencedBlobs } from '../../../plugins/docker/images/manifest.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /** An upload is followed by its apply within minutes, so the oldest can be forgotten. */
 const rememberedMax = 20_000;
@@ -35,12 +36,15 @@ export function usableBlobs(context: OperationContext): (hash: string) => boolea
   const { scope, blobs } = context;
   if (scope === undefined) return () => true;
   const { images, services } = nodeOf(context).envView();
-  const running = [...services.values()].flatMap(({ name, image }) =>
-    scope.owns('service', name) ? image : [],
+  const running = new Set(
+    services.values().map((one) => scope.owns('service', one.name) && imageOf(one, images)),
   );
-  const manifests = [...images.values()].flatMap(({ reference, manifest }) =>
-    running.includes(reference) || scope.ownsImage(reference) ? manifest : [],
-  );
+  const manifests = [...images.values()].flatMap((image) => {
+    const isOthers = image.project !== undefined && !scope.projects.includes(image.project);
+    return running.has(image) || (scope.ownsImage(image.reference) && !isOthers)
+      ? image.manifest
+      : [];
+  });
   const used = new Set([...scope.uploadedFiles(), ...referencedBlobs(blobs, manifests)]);
   return (hash) => used.has(hash) || uploads.get(blobs)?.has(keyOf(context, hash)) === true;
 }

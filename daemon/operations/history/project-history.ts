@@ -1,7 +1,7 @@
 /** Reconstructs the versions of a project by reverting the history's edits in memory, newest first. */
 import { imageNotes, type Definition } from '../../../crdt/compose/export/definition.ts';
 import type { LeafMap, LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { equalLeaves, pointerOf } from '../../../crdt/document/leaves.ts';
+import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { variablesPointer } from '../../../crdt/file/project-origin.ts';
 import { objectKinds, objectsOf, type ConfigObject } from '../../../crdt/kinds/kinds.ts';
 import { commandSource, isFileLeaf, objectFromLeaves } from '../../../crdt/kinds/object.ts';
@@ -14,6 +14,7 @@ import { notFound } from '../../base/only-match.ts';
 import { createYielder } from '../yielding.ts';
 import { allPartsOf, findEdit } from './past-edits.ts';
 import { findProject } from '../projects/find-project.ts';
+import { imageLeafOf } from '../../../crdt/stored-images.ts';
 
 export interface ProjectObject extends Definition {
   readonly name: string;
@@ -125,7 +126,8 @@ function objectOf(all: LeafMap, settings: LeafMap): ProjectObject | null {
     isFileLeaf(kind, at) || ['/name', '/source', '/version'].includes(at);
   const leaves = new Map([...all].filter(([at, value]) => value !== null && isKept(at)));
   const [name, version] = [String(all.get('/name')), all.get('/version')];
-  const image = settings.get(pointerOf('images', String(all.get('/image') ?? ''))) ?? null;
+  const user = { image: String(all.get('/image') ?? ''), source: String(all.get('/source')) };
+  const image = imageLeafOf(user, (pointer) => settings.get(pointer));
   const notes =
     kind === 'secret' && version ? [`value ${String(version).slice(0, 8)}`] : imageNotes(image);
   return {

@@ -11,11 +11,15 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { asClusterError, messageParts, refuse } from '../../base/errors.ts';
 import { ensureBlob } from '../../member/blob-replicas.ts';
 import { versionPuts } from '../desired/file-edits.ts';
-import { withImagePorts } from '../images/image-config.ts';
+import { completeImagePuts } from '../images/image-config.ts';
 import { pushImage, putOf } from '../images/image.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { objectIds } from '../object-ids.ts';
 import type { ProjectObject, ProjectState } from './project-history.ts';
+import { imageKey, imageOf, imagePointer } from '../../../crdt/stored-images.ts';
+import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
+import { copyPuts } from '../images/image-records.ts';
+import type { Service } from '../../../crdt/objects.ts';
 
 export const restoredKinds: readonly ObjectKind[] = ['service', 'file', 'value', 'site'];
 const applyAgain = "apply that version's files again, or choose a later version";
@@ -79,7 +83,7 @@ export async function extraPutsOf(
     if (kind === 'service')
       puts.push(
         ...originPuts(view, one),
-        ...(await withImagePorts(context, await imagePuts(context, project, one))),
+        ...(await completeImagePuts(context, await imagePuts(context, project, one))),
       );
   }
   return puts;
@@ -102,11 +106,12 @@ async function imagePuts(
   const view = nodeOf(context).envView();
   const reference = String(leaves.get('/image'));
   const [manifest, imageId, platform] = namesIn(image);
-  if (view.images.get(reference)?.imageId === imageId) return [];
-  const other = view.services
-    .values()
-    .find((one) => one.image === reference && one.source !== project);
-  if (other !== undefined)
+  const user = { image: reference, source: project };
+  if (imageOf(user, view.images)?.imageId === imageId) return [];
+  const tag = imageTagOf(view, user);
+  const isMoved = (one: Service): boolean =>
+    one.source !== project && imageKey(imageTagOf(view, one)) === imageKey(tag);
+  if (view.services.values().some(isMoved))
     refuse(
       `image ${reference} has been replaced since that version, and another project uses it`,
       'deploy the earlier image under a tag of its own',
@@ -116,8 +121,9 @@ async function imagePuts(
       `image ${reference} has been pushed since that version, whose own image is unknown`,
       'choose a later version',
     );
-  if (image === null || (await fetched(context, manifest as Hash)))
-    return [{ object: 'settings', pointer: pointerOf('images', reference), value: image }];
+  if (image === null) return copyPuts(nodeOf(context), tag);
+  if (await fetched(context, manifest as Hash))
+    return [{ object: 'settings', pointer: imagePointer(tag), value: image }];
   // The cluster deletes old images, but this host's engine or the registry may still have the same one.
   const lost = `the cluster no longer has image ${reference} as it was in that version`;
   const mayPull = !reference.startsWith(`${project}-`);
@@ -125,7 +131,7 @@ async function imagePuts(
     refuse(`${lost}: ${messageParts(asClusterError(error))[0]}`, applyAgain),
   );
   if (row.imageId !== imageId) refuse(`${lost}, and its tag now names another image`, applyAgain);
-  return [putOf(nodeOf(context), row)];
+  return [putOf(nodeOf(context), { ...row, ...tag })];
 }
 
 /** Throws CONFLICT if a site would lose its service. */

@@ -11,6 +11,7 @@ import { envDoc, type NodeApi, type PastEdit } from '../../node-api.ts';
 import { findHost } from '../find-host.ts';
 import { createYielder } from '../yielding.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { parseImageKey } from '../../../crdt/stored-images.ts';
 
 /** An object and one of its fields. Hosts are identified by ID, because their names can change. */
 interface Place {
@@ -21,6 +22,11 @@ interface Place {
 
 export type Field = Pick<LeafPut, 'object' | 'pointer'>;
 
+const imageFields = new Map([
+  ['images', 'content'],
+  ['exposed', 'ports'],
+  ['pushed', 'pushed'],
+]);
 const kinds: readonly string[] = [...objectKinds, 'host', 'image', 'setting'];
 const hostIdPattern = /^[0-9a-f]{32}$/;
 const idCharsShown = 12;
@@ -87,8 +93,12 @@ export class Subjects {
     if (group === 'numbers')
       return { subject: `service ${name}`, field: `numbers/${rest.join('/')}` };
     if (group === 'addresses') return { subject: `service ${name}`, field: 'address' };
-    if (group === 'images') return { subject: `image ${name}`, field: 'content' };
-    if (group === 'exposed') return { subject: `image ${name}`, field: 'ports' };
+    const imageField = imageFields.get(group);
+    if (imageField !== undefined) {
+      const { reference, project } = parseImageKey(name);
+      const field = project === undefined ? imageField : `${project}/${imageField}`;
+      return { subject: `image ${reference}`, field };
+    }
     return { subject: `setting ${group}`, field: [name, ...rest].join('/') };
   }
 

@@ -5,12 +5,12 @@
  */
 import { z } from 'zod';
 import type { TagLookupPolicy } from '../../../crdt/compose/image-build.ts';
-import { compareText } from '../../../crdt/codec.ts';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import type { ImageTag } from '../../../crdt/stored-images.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import { asClusterError, ClusterError, refuse } from '../../base/errors.ts';
-import type { NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import type { UnseenImage } from '../../answers/apply.ts';
 import { uploadedImage } from './convert-image.ts';
@@ -19,9 +19,10 @@ import type { ImageRow } from '../../answers/image.ts';
 import { dependentsOf } from '../services/dependents.ts';
 import { platformWarnings, refuseUnrunnable } from './image-hosts.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import type { ImageEntry } from '../../../crdt/objects.ts';
+import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import { imagePattern } from '../../commands/core/containers.ts';
-import { isContainer } from '../../../crdt/containers/host-services.ts';
+import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
+import { startingVersions, type StartingVersion } from './starting-versions.ts';
 
 /**
  * Pull policy overrides by image. `built` means that the image was built on this host for this apply and takes
@@ -51,17 +52,21 @@ interface PullOptions {
 }
 
 export interface ImagesOfFile {
+  /** The file's services as they will be stored. */
+  readonly services: readonly Service[];
+  /** The writes that give a project the versions that were pushed for it, and those of the tags that are new to it. */
+  readonly taken: readonly LeafPut[];
   /** Images in this host's engine that the cluster does not have, or has only in a version from before a rebuild. */
-  readonly here: readonly string[];
+  readonly here: readonly StartingVersion[];
   /** Those of `here` that the client has uploaded, which are not in the engine. */
   readonly uploads?: readonly ImageRow[];
   /**
    * Images that are already in the cluster or on this host, but whose pull policy requires checking the registry for a
    * newer version.
    */
-  readonly due: readonly string[];
+  readonly due: readonly StartingVersion[];
   /** Images that neither the cluster nor this host has. */
-  readonly far: readonly string[];
+  readonly far: readonly StartingVersion[];
   /**
    * All images that were not found in the cluster or on this host, including those that each host will pull itself.
    * Registries were not checked.
@@ -73,6 +78,21 @@ export interface ImagesOfFile {
   readonly isLookedFor: boolean;
 }
 
+export const noImages: ImagesOfFile = {
+  services: [],
+  taken: [],
+  here: [],
+  due: [],
+  far: [],
+  unseen: [],
+  platforms: new Map(),
+  isLookedFor: false,
+};
+
+export function referencesOf(tags: readonly ImageTag[]): readonly string[] {
+  return [...new Set(tags.map(({ reference }) => reference))];
+}
+
 /**
  * Classifies a file's images by where they are available. Throws CONFLICT if no host can run one of them. An image that
  * hosts have pulled themselves and are already running is skipped, because storing it in the cluster would recreate
@@ -80,49 +100,46 @@ export interface ImagesOfFile {
  */
 export async function imagesOf(
   context: OperationContext,
-  node: NodeApi,
   file: DesiredFile,
-  { looks = {}, pull = false, uploaded, overwrite = false }: PullOptions,
+  after: EnvView,
+  { looks = {}, pull = false, uploaded = {}, overwrite = false }: PullOptions,
 ): Promise<ImagesOfFile> {
-  const { runtime } = context;
-  const uploads = await changedUploads(context, { uploaded, overwrite });
-  const here = uploads.map(({ reference }) => reference);
-  const due: string[] = [];
+  const [node, { runtime }] = [nodeOf(context), context];
+  const services = file.services.flatMap(({ name }) => after.services.get(name) ?? []);
+  const { tags, taken } = await startingVersions(context, services, after);
+  const sent = await changedUploads(context, tags, { uploaded, overwrite });
+  const [here, uploads] = [[...sent.keys()], [...sent.values()]];
+  const due: StartingVersion[] = [];
   const platforms = new Map(uploads.map(({ reference, platform }) => [reference, platform!]));
-  const far: string[] = [];
-  const held = node.envView().images;
-  const images = new Set(
-    file.services
-      .flatMap((service) => (isContainer(service) ? service.image : []))
-      .filter((image) => looks[image] !== 'later' && !Object.hasOwn(uploaded ?? {}, image)),
+  const far: StartingVersion[] = [];
+  const open = tags.filter(
+    ({ reference }) => looks[reference] !== 'later' && !Object.hasOwn(uploaded, reference),
   );
-  const running = new Set(node.committedPlan()?.inputs.services.map((service) => service.image));
-  const unseen = (): string[] =>
-    [...images]
-      .filter((image) => !held.has(image) && !running.has(image) && !here.includes(image))
-      .toSorted(compareText);
-  const all = { here, uploads, due, far, platforms };
+  const unseen = (): readonly string[] =>
+    referencesOf(open.filter((tag) => !tag.entry && !tag.isPlanned && !here.includes(tag)));
+  const all = { services, taken, here, uploads, due, far, platforms };
   if (runtime === null) return { ...all, unseen: unseen(), isLookedFor: false };
   let isLookedFor = true;
   try {
-    for (const image of [...images].toSorted(compareText)) {
+    for (const tag of open) {
+      const { reference: image, entry } = tag;
       const declared = looks[image];
       const look =
         pull && (declared === undefined || typeof declared === 'number') ? 'always' : declared;
-      const entry = held.get(image);
-      const isPulled = entry === undefined && running.has(image);
-      if (isSharedWithOthers(context, image, look === 'always')) continue;
+      const isPulled = entry === undefined && tag.isPlanned;
+      if (tag.project === undefined && isSharedWithOthers(context, image, look === 'always'))
+        continue;
       if (look === 'always' || (typeof look === 'number' && (await isDue(context, look, entry)))) {
-        due.push(image);
+        due.push(tag);
         continue;
       }
       if (entry?.platform !== undefined) platforms.set(image, entry.platform);
       if (isPulled && hasRegistry(image) && look !== 'built') continue;
       const id = await runtime.localImageId(image);
       if (id !== null) {
-        const local = { image, id, entry, look, isForced: overwrite && look === 'built' };
+        const local = { tag, id, look, isForced: overwrite && look === 'built' };
         if (!(await shouldPushLocalImage(context, runtime, local))) continue;
-        here.push(image);
+        here.push(tag);
         const platform = await runtime.imagePlatform(image);
         if (platform !== null) platforms.set(image, platform);
       } else if (look === 'built')
@@ -132,7 +149,7 @@ export async function imagesOf(
           `neither this host nor the cluster has image ${image}, and its pull_policy is never`,
           'run the apply on a host that has the image, or build or load it here first',
         );
-      else if (entry === undefined && !isPulled) far.push(image);
+      else if (entry === undefined && !isPulled) far.push(tag);
     }
   } catch (error) {
     // A host without a container engine can still apply files for other hosts to run.
@@ -150,7 +167,7 @@ export async function imagesOf(
   return { ...all, unseen: unseen(), isLookedFor };
 }
 
-/** An operator who is limited to projects cannot replace an image that another project uses. */
+/** An operator who is limited to projects cannot replace the shared version of an image that another project uses. */
 function isSharedWithOthers(context: OperationContext, image: string, isDue: boolean): boolean {
   const isShared = context.scope?.othersImages().includes(image) === true;
   if (isShared && isDue)
@@ -161,15 +178,17 @@ function isSharedWithOthers(context: OperationContext, image: string, isDue: boo
 /** Throws STALE for an image that was rolled back: a previous version that is newer than the current one. */
 async function changedUploads(
   context: OperationContext,
+  tags: readonly StartingVersion[],
   { uploaded = {}, overwrite = false }: PullOptions,
-): Promise<readonly ImageRow[]> {
+): Promise<ReadonlyMap<StartingVersion, ImageRow>> {
   const createdMs = async (entry: ImageEntry | undefined): Promise<number> =>
     (await storedVersion(context, entry)).stored?.createdMs ?? NaN;
-  const rows: ImageRow[] = [];
-  for (const [image, hash] of Object.entries(uploaded)) {
-    const current = nodeOf(context).envView().images.get(image);
+  const rows = new Map<StartingVersion, ImageRow>();
+  for (const tag of tags.filter(({ reference }) => Object.hasOwn(uploaded, reference))) {
+    const { reference: image, entry: current } = tag;
+    const hash = uploaded[image]!;
     if (current?.manifest === hash) continue;
-    const previous = previousImages(context).find(
+    const previous = previousImages(context, tag).find(
       (one) => one.reference === image && one.manifest === hash,
     );
     if (!overwrite && previous && (await createdMs(previous)) > (await createdMs(current)))
@@ -179,14 +198,18 @@ async function changedUploads(
         look: 'trellis history',
         override: '--overwrite',
       });
-    rows.push(await uploadedImage(context, image, hash));
+    rows.set(tag, await uploadedImage(context, image, hash));
   }
   return rows;
 }
 
-function previousImages(context: OperationContext): readonly ImageEntry[] {
-  const changes = nodeOf(context).committedPlan()?.inputs.changes ?? [];
-  return changes.flatMap(previousVersionsOf).flatMap(({ formerImage }) => formerImage ?? []);
+/** Returns the earlier images of the services that resolve their tags in the same project as `tag`. */
+function previousImages(context: OperationContext, tag: ImageTag): readonly ImageEntry[] {
+  const node = nodeOf(context);
+  return (node.committedPlan()?.inputs.changes ?? [])
+    .flatMap(previousVersionsOf)
+    .filter(({ former }) => imageTagOf(node.envView(), former).project === tag.project)
+    .flatMap(({ formerImage }) => formerImage ?? []);
 }
 
 /** Whether an image's tag is due to be checked again. Also true if the time of the last check is unknown. */
@@ -218,9 +241,8 @@ const engineUnreachable =
 const builtImageMissing = "the image was built, but this host's container engine does not have it";
 
 interface LocalImage {
-  readonly image: string;
+  readonly tag: StartingVersion;
   readonly id: string;
-  readonly entry: ImageEntry | undefined;
   readonly look: PullPolicies[string] | undefined;
   readonly isForced: boolean;
 }
@@ -228,26 +250,29 @@ interface LocalImage {
 async function shouldPushLocalImage(
   context: OperationContext,
   runtime: ContainerRuntime,
-  { image, id, entry, look, isForced }: LocalImage,
+  { tag, id, look, isForced }: LocalImage,
 ): Promise<boolean> {
+  const { reference: image, entry } = tag;
   if (entry === undefined) return true;
   if (id === entry.imageId) return false;
   const how = await runtime.compareImage(image, entry);
   if (how === 'same') return false;
+  if (tag.isBorrowed) return true;
+  const push = `\`trellis image push ${image}\`${tag.project === undefined ? '' : ' and apply again'}`;
   // Do not push a local image that is older than the cluster's. Otherwise two hosts with different versions would keep
-  // overwriting each other, and applying one project could downgrade another.
+  // overwriting each other.
   if (how === 'older' && look !== 'built') {
     context.progress(
-      `this host's ${image} is older than the cluster's version, which is kept; run \`trellis image push ${image}\` to replace it`,
+      `this host's ${image} is older than the cluster's version, which is kept; run ${push} to replace it`,
     );
     return false;
   }
   // Do not push a newer local image if a service was deliberately rolled back from it.
-  for (const one of how === 'newer' && !isForced ? previousImages(context) : []) {
+  for (const one of how === 'newer' && !isForced ? previousImages(context, tag) : []) {
     const isSame = one.reference === image && (await runtime.compareImage(image, one)) === 'same';
     if (!isSame && one.imageId !== id) continue;
     context.progress(
-      `this host's ${image} is the version that was rolled back, so the cluster's version is kept; run \`trellis image push ${image}\` to deploy it again`,
+      `this host's ${image} is the version that was rolled back, so the cluster's version is kept; run ${push} to deploy it${tag.project === undefined ? ' again' : ''}`,
     );
     return false;
   }

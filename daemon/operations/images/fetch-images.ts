@@ -10,13 +10,16 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { asClusterError } from '../../base/errors.ts';
 import type { ImageRow } from '../../answers/image.ts';
-import type { ImagesOfFile } from './apply-images.ts';
+import { referencesOf, type ImagesOfFile } from './apply-images.ts';
+import { copyPuts } from './image-records.ts';
+import type { StartingVersion } from './starting-versions.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
-import { tryDocument, settingPut } from '../edit-document.ts';
+import { tryDocument } from '../edit-document.ts';
 import { pushImage, putOf } from './image.ts';
 import { haveMixedArchitectures, hostsFor, refuseUnrunnable, versionLevel } from './image-hosts.ts';
 import { reportStep } from '../progress.ts';
 import { callOf } from '../../commands/call.ts';
+import { imageKey, type ImageTag } from '../../../crdt/stored-images.ts';
 
 export interface ImportedImages {
   /** The images that were added to the cluster or updated in it. */
@@ -43,51 +46,51 @@ export async function importImages(
   // Validate the configuration change first, so that no images are transferred for a change that would be rejected.
   tryDocument(context, edit);
   const node = nodeOf(context);
-  const rows: ImageRow[] = [];
+  const rows: (ImageRow & ImageTag)[] = [];
   for (let at = 0; at < here.length; at += pushesMax) {
-    const pushes = here
-      .slice(at, at + pushesMax)
-      .map(
-        async (image) =>
-          uploads.find((one) => one.reference === image) ?? (await pushImage(context, image)),
-      );
+    const pushes = here.slice(at, at + pushesMax).map(async ({ reference, project }) => ({
+      ...(uploads.find((one) => one.reference === reference) ??
+        (await pushImage(context, reference))),
+      project,
+    }));
     // No push may outlast a failed command.
     await Promise.allSettled(pushes);
     rows.push(...(await Promise.all(pushes)));
   }
   const versions = new Map<string, string>();
-  for (const image of [...due, ...far]) {
+  const left: LeafPut[] = [];
+  for (const tag of [...due, ...far]) {
+    const { reference: image, project } = tag;
     const users = file.services.filter((service) => service.image === image);
     const hosts = hostsFor(node, users);
     const { platform } = users.find((service) => service.platform !== undefined) ?? {};
     if (platform === undefined && haveMixedArchitectures(node, hosts)) {
-      const version = await versionOf(context, image);
+      const version = await versionOf(context, tag);
       if (version === null) continue;
       if (version !== '') {
         versions.set(image, version);
+        // Hosts will pull the image by its multi-platform digest. The cluster's copy is built for only one architecture.
+        if (tag.entry !== undefined) left.push(...copyPuts(node, tag));
         continue;
       }
     }
-    const row = await (due.includes(image)
-      ? refreshFromRegistry(context, image, platform)
+    const row = await (due.includes(tag)
+      ? refreshFromRegistry(context, tag, platform)
       : fetchOnce(context, image, platform, hosts));
-    if (row !== null) rows.push(row);
+    if (row !== null) rows.push({ ...row, project });
   }
   const platforms = rows.flatMap(({ reference, platform }) =>
     platform === undefined ? [] : [[reference, platform] as const],
   );
   refuseUnrunnable(context, file.services, new Map(platforms));
-  // If hosts will pull an image themselves by its multi-platform digest, remove the cluster's copy, which is built for
-  // only one architecture.
-  const carried = [...versions.keys()].filter((image) => node.envView().images.has(image));
-  const left = carried.map((image) => settingPut(['images', image], null));
   // Another project may have stored the same image during the transfer, and a limited operator may not replace it.
   const own = rows.filter(
-    ({ reference, manifest }) =>
-      context.scope === undefined || node.envView().images.get(reference)?.manifest !== manifest,
+    (row) =>
+      context.scope === undefined ||
+      node.envView().images.get(imageKey(row))?.manifest !== row.manifest,
   );
   return {
-    images: own.map(({ reference }) => reference),
+    images: referencesOf(own),
     puts: [...own.map((row) => putOf(node, row)), ...left],
     file: withVersions(file, versions),
   };
@@ -97,7 +100,10 @@ export async function importImages(
  * Looks up an image in its registry. Returns its digest reference if it supports several platforms, '' if it has only
  * one and can be stored in the cluster, or null if it cannot be pinned to a digest.
  */
-async function versionOf(context: OperationContext, image: string): Promise<string | null> {
+async function versionOf(
+  context: OperationContext,
+  { reference: image, entry }: StartingVersion,
+): Promise<string | null> {
   const node = nodeOf(context);
   // Skip the lookup if some hosts do not support pinning, or if the reference already includes a digest.
   if ((node.envView().needs ?? firstLevel) < versionLevel || image.includes('@')) return null;
@@ -106,9 +112,10 @@ async function versionOf(context: OperationContext, image: string): Promise<stri
   const onRefused = (reason: string): void => void (problem = `cannot look up ${image}: ${reason}`);
   const found = (await context.runtime?.atRegistry(image, onRefused)) ?? null;
   if (found === null) {
-    const leaves = node.envView().images.has(image)
-      ? 'keeping the version stored in the cluster'
-      : 'the hosts that run it will try to pull it themselves';
+    const leaves =
+      entry !== undefined
+        ? 'keeping the version stored in the cluster'
+        : 'the hosts that run it will try to pull it themselves';
     context.progress(`${problem}; ${leaves}`);
     return null;
   }
@@ -121,10 +128,9 @@ async function versionOf(context: OperationContext, image: string): Promise<stri
  */
 async function refreshFromRegistry(
   context: OperationContext,
-  image: string,
+  { reference: image, entry }: StartingVersion,
   platform: string | undefined,
 ): Promise<ImageRow | null> {
-  const entry = nodeOf(context).envView().images.get(image);
   try {
     const row = await pushImage(context, image, { mayPull: 'always', platform });
     return row.manifest === entry?.manifest ? null : row;

@@ -9,7 +9,7 @@
 import { readFile } from 'node:fs/promises';
 import { portsInConfig } from '../../../crdt/containers/image-ports.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { equalLeaves, pointerOf, segmentsOf, type LeafPut } from '../../../crdt/document/leaves.ts';
+import { equalLeaves, pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { decodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { asClusterError, reasonOf } from '../../base/errors.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
@@ -23,51 +23,63 @@ import { envDoc } from '../../node-api.ts';
 import { instancesOf } from '../../health/state/host-rows.ts';
 import { runOn } from '../find-host.ts';
 import { callOf } from '../../commands/call.ts';
+import {
+  imageKey,
+  imageOf,
+  manifestIn,
+  versionsOf,
+  type ImageTag,
+} from '../../../crdt/stored-images.ts';
+import { withKeptVersions, writtenTag } from './image-records.ts';
 
 /** The hash of an image that has not been pushed yet. */
 const notKnown = '0'.repeat(64);
 
 /**
- * Extends `puts`, a list of writes that add or remove images, with writes that record those images' exposed ports. Also
- * records the ports of the images in `services` if that has not been done yet.
+ * Completes `given`, a list of writes that add or remove images: records those images' exposed ports, and keeps other
+ * projects on their versions. Also records the ports of the images of `services` if that has not been done yet.
  */
-export async function withImagePorts(
+export async function completeImagePuts(
   context: OperationContext,
-  puts: readonly LeafPut[],
-  services: readonly { readonly image: string }[] = [],
+  given: readonly LeafPut[],
+  services: readonly Service[] = [],
 ): Promise<readonly LeafPut[]> {
   const node = nodeOf(context);
   const { addresses, images } = node.envView();
-  if (addresses === undefined) return puts;
+  if (addresses === undefined) return given;
   const manifests = new Map<string, Hash>();
-  for (const { image } of services) {
-    const held = images.get(image);
-    if (held !== undefined && held.ports === undefined) manifests.set(image, held.manifest);
+  for (const service of services) {
+    const held = imageOf(service, images);
+    if (held !== undefined && held.ports === undefined)
+      manifests.set(imageKey(held), held.manifest);
   }
-  for (const { pointer, value } of puts) {
-    const image = segmentsOf(pointer)[1] ?? '';
+  for (const put of given) {
+    const [tag, manifest] = [writtenTag(put), manifestIn(put.value)];
+    if (tag === null) continue;
     // Record no ports for an image that is being removed from the cluster, because each host will pull it itself.
-    if (value === null) manifests.delete(image);
-    else manifests.set(image, (value as readonly Hash[])[0] as Hash);
+    if (manifest === undefined) manifests.delete(imageKey(tag));
+    else manifests.set(imageKey(tag), manifest as Hash);
   }
   const reader = node.reader(envDoc(node));
   const found: LeafPut[] = [];
-  for (const [image, manifest] of manifests) {
+  for (const [key, manifest] of manifests) {
     // If no host can provide the config now, the next apply tries again.
-    const value = await readConfig(context, { manifest, reference: image }, portsInConfig);
-    const pointer = pointerOf('exposed', image);
-    if (value !== null && !equalLeaves(reader.leaf('settings', pointer), value))
+    const value = await readConfig(context, { manifest, reference: key }, portsInConfig);
+    const pointer = pointerOf('exposed', key);
+    const now = given.findLast((put) => put.pointer === pointer)?.value;
+    if (value !== null && !equalLeaves(now ?? reader.leaf('settings', pointer), value))
       found.push({ object: 'settings', pointer, value });
   }
-  return [...puts, ...found];
+  return withKeptVersions(node, [...given, ...found]);
 }
 
-/** Returns the exposed ports of each image, as far as the cluster or this host's container engine knows them. */
+/** Returns the exposed ports of a project's images, as far as the cluster or this host's container engine knows them. */
 export function declaredPorts(
   context: OperationContext,
   images: readonly string[],
+  project: string | undefined,
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  return readEach(context, images, 'image.ports-unknown', async (image, entry) => {
+  return readEach(context, { images, project }, 'image.ports-unknown', async (image, entry) => {
     const ports = entry?.ports ?? (await context.runtime?.imagePorts(image)) ?? [];
     return ports.length > 0 ? ports : null;
   });
@@ -76,7 +88,10 @@ export function declaredPorts(
 /** Reads one property of each image. An image is left out if it has no value, or if reading fails, which logs `event`. */
 async function readEach<Value>(
   context: OperationContext,
-  images: readonly string[],
+  {
+    images,
+    project,
+  }: { readonly images: readonly string[]; readonly project?: string | undefined },
   event: string,
   read: (image: string, entry: ImageEntry | undefined) => Promise<Value | null>,
 ): Promise<ReadonlyMap<string, Value>> {
@@ -84,7 +99,9 @@ async function readEach<Value>(
   const found = new Map<string, Value>();
   for (const image of new Set(images)) {
     try {
-      const value = await read(image, held.get(image));
+      // A project that does not have the tag yet may start with another project's version.
+      const entry = imageOf({ image, source: project }, held) ?? versionsOf(image, held)[0];
+      const value = await read(image, entry);
       if (value !== null) found.set(image, value);
     } catch (error) {
       context.log.info(event, { image, reason: reasonOf(error) });
@@ -124,12 +141,18 @@ export async function storedVersion(
 export async function imageUsers(
   context: OperationContext,
   images: readonly string[],
+  project: string,
 ): Promise<Readonly<Record<string, string>>> {
-  const found = await readEach(context, images, 'image.user-unknown', async (image, entry) => {
-    const hints = await context.runtime?.imageHints(image);
-    const stored = hints || !entry ? null : await readConfig(context, entry, parseConfig);
-    return hints || stored ? (hints?.user ?? stored?.config?.User ?? '') : null;
-  });
+  const found = await readEach(
+    context,
+    { images, project },
+    'image.user-unknown',
+    async (image, entry) => {
+      const hints = await context.runtime?.imageHints(image);
+      const stored = hints || !entry ? null : await readConfig(context, entry, parseConfig);
+      return hints || stored ? (hints?.user ?? stored?.config?.User ?? '') : null;
+    },
+  );
   return Object.fromEntries(found);
 }
 
@@ -140,11 +163,11 @@ export async function imageUsers(
 export async function declaredVolumes(
   context: OperationContext,
   { images }: Pick<EnvView, 'images'>,
-  { image, imageVersion = image, platform }: Pick<Service, 'image' | 'imageVersion' | 'platform'>,
+  { image, source, imageVersion = image, platform }: Service,
   mayPull = false,
 ): Promise<readonly string[] | undefined> {
-  const found = await readEach(context, [image], 'image.volumes-unknown', async () => {
-    const entry = images.get(image);
+  const found = await readEach(context, { images: [image] }, 'image.volumes-unknown', async () => {
+    const entry = imageOf({ image, source }, images);
     const isStored = entry !== undefined && entry.manifest !== notKnown;
     const stored = isStored ? await readConfig(context, entry, parseConfig) : null;
     if (stored !== null) return Object.keys(stored.config?.Volumes ?? {});
@@ -165,10 +188,15 @@ export async function volumesOnHosts(
     .filter((host) => isOnline(host) && host.id !== node.self.host)
     .filter((host) => instancesOf(node, host).instances.some(({ service }) => service === name));
   for (const host of hosts) {
-    const found = await readEach(context, [image], 'image.volumes-unknown', async () => {
-      const answer = await runOn(context, host, callOf('image/find', { images: [imageVersion] }));
-      return answer.found[0]?.volumes ?? null;
-    });
+    const found = await readEach(
+      context,
+      { images: [image] },
+      'image.volumes-unknown',
+      async () => {
+        const answer = await runOn(context, host, callOf('image/find', { images: [imageVersion] }));
+        return answer.found[0]?.volumes ?? null;
+      },
+    );
     if (found.has(image)) return found.get(image);
   }
   return undefined;
@@ -185,11 +213,17 @@ function parseConfig(bytes: Buffer): {
 export async function imageChecks(
   context: OperationContext,
   images: readonly string[],
+  project: string,
 ): Promise<Readonly<Record<string, boolean>>> {
-  const found = await readEach(context, images, 'image.health-unknown', async (image, entry) => {
-    const isChecked = entry && (await checkInBlobs(context, entry.manifest));
-    return isChecked ?? (await context.runtime?.imageHealth(image)) ?? null;
-  });
+  const found = await readEach(
+    context,
+    { images, project },
+    'image.health-unknown',
+    async (image, entry) => {
+      const isChecked = entry && (await checkInBlobs(context, entry.manifest));
+      return isChecked ?? (await context.runtime?.imageHealth(image)) ?? null;
+    },
+  );
   return Object.fromEntries(found);
 }
 
@@ -208,24 +242,34 @@ async function checkInBlobs({ blobs }: OperationContext, manifest: Hash): Promis
  * Returns a placeholder for an image that has not been pushed yet. A plan computed with the placeholder shows which
  * instances the push will recreate.
  */
-export function expectedImage(reference: string): LeafPut {
-  return settingPut(['images', reference], [notKnown, `sha256:${notKnown}`, 0]);
+export function expectedImage(tag: ImageTag): LeafPut {
+  return settingPut(['images', imageKey(tag)], [notKnown, `sha256:${notKnown}`, 0]);
 }
 
 /**
- * Returns placeholder entries for images that have not been pushed yet. For images that run on the host network, it
- * adds their exposed ports so that the planner can avoid port conflicts.
+ * Returns the writes of a file's images, with placeholders for those that have not been pushed yet. For images that run
+ * on the host network, it adds their exposed ports so that the planner can avoid port conflicts.
  */
 export async function expectedImages(
   context: OperationContext,
-  images: readonly string[],
-  services: readonly Claimant[],
+  {
+    here,
+    taken,
+    services,
+  }: {
+    readonly here: readonly ImageTag[];
+    readonly taken: readonly LeafPut[];
+    readonly services: readonly Claimant[];
+  },
 ): Promise<readonly LeafPut[]> {
-  const entries = images.map(expectedImage);
-  if (nodeOf(context).envView().addresses === undefined) return entries;
+  const node = nodeOf(context);
+  const puts = [...taken, ...here.map(expectedImage)];
+  if (node.envView().addresses === undefined) return puts;
   const used = services.filter(hasImagePorts).map(({ image }) => image);
-  const asked = images.filter((image) => used.includes(image));
-  const declared = await declaredPorts(context, asked);
-  const ports = [...declared].map(([image, value]) => settingPut(['exposed', image], value));
-  return [...entries, ...ports];
+  for (const tag of here.filter(({ reference }) => used.includes(reference)))
+    for (const ports of (await declaredPorts(context, [tag.reference], tag.project)).values())
+      puts.push(settingPut(['exposed', imageKey(tag)], ports));
+  return withKeptVersions(node, puts);
 }
+
+export { completeImagePuts as withImagePorts };

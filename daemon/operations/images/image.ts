@@ -2,15 +2,15 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
-import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import { ensureBlob, replicaHostsOf, neededBlobs } from '../../member/blob-replicas.ts';
 import { asClusterError, ClusterError } from '../../base/errors.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
-import type { ImageRow } from '../../answers/image.ts';
-import type { ImagesFound } from '../../answers/apply.ts';
+import type { ImageRow, ListedImage } from '../../answers/image.ts';
+import type { ImagesFound, StoredVersion } from '../../answers/apply.ts';
 import { imageWithoutTag } from '../../../crdt/containers/image-name.ts';
-import { withImagePorts, expectedImage, storedVersion } from './image-config.ts';
+import { completeImagePuts, expectedImage, storedVersion } from './image-config.ts';
 import { uploadedImage } from './convert-image.ts';
 import { commonArchitecture } from './image-hosts.ts';
 import { handle } from '../handle.ts';
@@ -20,7 +20,22 @@ import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { containerCommands } from '../../commands/core/containers.ts';
 import { reportStep } from '../progress.ts';
 import { callOf } from '../../commands/call.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import type { ImageEntry } from '../../../crdt/objects.ts';
 import { definedFields } from '../../base/defined.ts';
+import {
+  imageLeafOf,
+  imagePointer,
+  manifestIn,
+  versionsOf,
+  type ImageTag,
+} from '../../../crdt/stored-images.ts';
+import { isPushedFor, projectTags, withKeptVersions } from './image-records.ts';
+import { projectOf, projectsOf } from '../../../crdt/projects/project.ts';
+import { commandSource } from '../../../crdt/kinds/object.ts';
+import { listed } from '../../../crdt/listed.ts';
+import { viewAfter } from '../planning/plan-after.ts';
+import { editDocument } from '../edit-document.ts';
 
 const platformLevel = 4;
 const pulledFromLevel = 9;
@@ -39,10 +54,9 @@ export const imageOperations: readonly Operation[] = [
     }
     return { kept: blobs.length };
   }),
-  handle(containerCommands['image ls'], (context, given) => {
-    const images = [...nodeOf(context, given).envView().images.values()];
-    return images.toSorted((a, b) => compareText(a.reference, b.reference));
-  }),
+  handle(containerCommands['image ls'], (context, given) =>
+    listImages(nodeOf(context, given).envView()),
+  ),
   handle(containerCommands['image push'], async (context, given) => {
     const node = nodeOf(context, given);
     sessionOf(context, 'image push');
@@ -54,24 +68,66 @@ export const imageOperations: readonly Operation[] = [
     const row = await (manifest === undefined
       ? pushImage(context, image)
       : uploadedImage(context, image, manifest));
-    const puts = await withImagePorts(context, [putOf(node, row, true)]);
+    const puts = await completeImagePuts(context, [putOf(node, row, true)]);
     return { ...row, ...(await recordPush(context, given, row.reference, puts)) };
   }),
 ];
 
+/** Lists each version of a tag once, with the projects that run it. */
+function listImages(view: EnvView): readonly ListedImage[] {
+  const versionOf = ({ reference, manifest }: ImageEntry): string => `${reference} ${manifest}`;
+  const users = new Map<string, string[]>();
+  for (const { name, images } of projectsOf(view).values())
+    for (const image of name === commandSource ? [] : images)
+      users.getOrInsert(versionOf(image), []).push(name);
+  return [...Map.groupBy(view.images.values(), versionOf)]
+    .map(([version, [entry]]) => ({ ...rowOf(entry!), projects: users.get(version) ?? [] }))
+    .toSorted((a, b) => compareText(a.reference, b.reference));
+}
+
+function rowOf({ project: _project, notFor: _notFor, ...row }: ImageEntry): ImageRow {
+  return row;
+}
+
 /** Starts the message of every push in the history, which the registry reads to find the oldest tags. */
 export const pushPrefix = 'push image ';
 
+/** Moves the shared version of a tag. A project keeps its own until it is deployed. */
 export function recordPush(
   context: OperationContext,
   given: EditOptions,
   reference: string,
-  puts: readonly LeafPut[],
+  pushed: readonly LeafPut[],
 ): ReturnType<typeof editAndPlan> {
+  const node = nodeOf(context);
+  const puts = [...withKeptVersions(node, pushed)];
+  const after = viewAfter(node, puts);
+  const keeping: string[] = [];
+  for (const [tag, value] of projectTags(node, reference, 'images', puts)) {
+    const { name, services } = projectOf(after, tag.project!);
+    if (context.scope?.projects.includes(name) === false) continue;
+    const isOther = manifestIn(value) !== after.images.get(reference)?.manifest;
+    puts.push({ object: 'settings', pointer: imagePointer(tag, 'pushed'), value: isOther || null });
+    if (isOther && services.some(({ image }) => image === reference)) keeping.push(name);
+  }
+  if (keeping.length > 0)
+    context.progress(
+      `a push does not change the version of ${reference} in ${listed(keeping)}; to deploy the pushed one, run \`trellis apply\` for the project, or \`trellis service update SERVICE --image ${reference}\``,
+    );
   // Hosts run only what the committed plan contains, so a service that is waiting for this image needs a new plan.
-  const services = nodeOf(context).committedPlan()?.inputs.services ?? [];
+  const services = node.committedPlan()?.inputs.services ?? [];
   const noPlan = !services.some(({ image }) => image === reference);
   return editAndPlan(context, { ...given, noPlan }, { message: pushPrefix + reference, puts });
+}
+
+/** Stores this host's image as the version of a tag that no service uses yet. */
+export async function storeImage(context: OperationContext, tag: ImageTag): Promise<void> {
+  const row = { ...(await pushImage(context, tag.reference)), ...tag };
+  const puts = await completeImagePuts(context, [putOf(nodeOf(context), row, true)]);
+  await editDocument(
+    { ...context, editing: undefined },
+    { message: pushPrefix + tag.reference, puts },
+  );
 }
 
 async function findImages(
@@ -81,7 +137,7 @@ async function findImages(
   const { runtime } = context;
   const held = nodeOf(context, given).envView().images;
   const placeOf = async (image: string): Promise<ImagesFound['found'][number]['at'] | null> => {
-    if (held.has(image)) return 'cluster';
+    if (versionsOf(image, held).length > 0) return 'cluster';
     if (runtime === null) return null;
     if ((await runtime.localImageId(image)) !== null) return 'host';
     // Skip the progress message for calls from peers, because several hosts queried at once would all print the same
@@ -94,8 +150,16 @@ async function findImages(
     if (at === null) return [];
     const isAsked = at === 'host' && context.caller.via === 'peer';
     const hints = isAsked ? await runtime?.imageHints(image) : null;
-    const stored = await storedVersion(context, held.get(image));
-    return [{ image, at, ...stored, ...(hints && { volumes: hints.volumes }) }];
+    const versions = versionsOf(image, held);
+    const stored = await storedVersion(context, versions[0]);
+    const projects: Record<string, StoredVersion> = {};
+    for (const one of versions) {
+      if (one.project === undefined || isPushedFor(nodeOf(context), one)) continue;
+      const { stored: own } = await storedVersion(context, one);
+      if (own !== undefined) projects[one.project] = own;
+    }
+    const more = Object.keys(projects).length > 0 && { projects };
+    return [{ image, at, ...stored, ...more, ...(hints && { volumes: hints.volumes }) }];
   };
   const found = await Promise.all(given.images.map(lookUp));
   return {
@@ -122,9 +186,9 @@ async function previewPush(
   }
   const held = node.envView().images.get(image);
   if (held !== undefined && (await runtime.compareImage(image, held)) === 'same')
-    return { row: held, puts: [] };
+    return { row: rowOf(held), puts: [] };
   const row = { reference: image, manifest: '', imageId, sizeBytes: 0 };
-  return { row, puts: [expectedImage(image)] };
+  return { row, puts: [expectedImage(row)] };
 }
 
 /**
@@ -165,11 +229,15 @@ export async function pushImage(
  * Builds the field write that adds an image to the cluster's configuration, once its layers have been stored. An image
  * that an operator has pushed stays private until a version from a registry replaces it.
  */
-export function putOf(node: NodeApi, row: ImageRow, isPushed = false): LeafPut {
+export function putOf(node: NodeApi, row: ImageRow & ImageTag, isPushed = false): LeafPut {
   const { reference, manifest, imageId, sizeBytes, platform, pulledFrom } = row;
   const level = node.envView().needs ?? firstLevel;
-  const pointer = pointerOf('images', reference);
-  const isPrivate = isPushed || isPushedImage(node.reader(envDoc(node)).leaf('settings', pointer));
+  const pointer = imagePointer(row);
+  const reader = node.reader(envDoc(node));
+  const replaced = imageLeafOf({ image: reference, source: row.project }, (at) =>
+    reader.leaf('settings', at),
+  );
+  const isPrivate = isPushed || isPushedImage(replaced);
   const origin =
     level < pulledFromLevel ? [] : [pulledFrom ?? (isPrivate ? pushedOrigin : [])].flat();
   const isKnown = platform !== undefined && level >= platformLevel;

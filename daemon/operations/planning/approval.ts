@@ -29,6 +29,7 @@ import { isoTime } from '../../base/format-time.ts';
 import { isVisibleChange, valueChange } from '../history/history-changes.ts';
 import type { Field, Subjects } from '../history/subjects.ts';
 import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
+import { imageKey } from '../../../crdt/stored-images.ts';
 
 /** Longer than other IDs, so that the author of a change cannot find a second change with the same ID. */
 const idChars = 32;
@@ -76,7 +77,12 @@ function changesIn(
   edits: Approvals['edits'],
 ): Pending['changes'] {
   const services = [...inputs.services, ...(node.committedPlan()?.inputs.services ?? [])];
-  const images = new Set(services.map(({ image }) => image));
+  const images = new Set(
+    services.flatMap(({ image, source }) => [
+      image,
+      imageKey({ reference: image, project: source }),
+    ]),
+  );
   const document = node.reader(envDoc(node));
   const isSignOnKey = ({ object, pointer }: Field): boolean => {
     const [kind, name] =

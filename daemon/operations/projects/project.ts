@@ -62,8 +62,8 @@ export const projectOperations: readonly Operation[] = [
         storage === undefined && alive.length === 2 ? soleVoterOf(node.planInputs()) : null;
       const { uses = [], images = [] } = given;
       const lacking = uses.length === 0 ? null : await lackingParts(context, alive, uses);
-      const declared = await declaredPorts(context, [...images, ...imagesOnHosts(node)]);
-      const asked = [...declared].filter(([image]) => images.includes(image));
+      const declared = await portsOnHosts(context);
+      const asked = [...(await declaredPorts(context, images, given.project))];
       return {
         level: node.envView().needs ?? firstLevel,
         project:
@@ -98,8 +98,8 @@ export const projectOperations: readonly Operation[] = [
           ...(lacking?.has(host.name) && { lacks: lacking.get(host.name)! }),
         })),
         ...(given.checks !== undefined && {
-          checks: await imageChecks(context, given.checks),
-          users: await imageUsers(context, given.checks),
+          checks: await imageChecks(context, given.checks, given.project),
+          users: await imageUsers(context, given.checks, given.project),
         }),
         ...(asked.length === 0 ? {} : { declared: Object.fromEntries(asked) }),
         ...(storage === undefined && {
@@ -143,8 +143,13 @@ function holderRow(
   return runsOn === undefined ? {} : { runsOn };
 }
 
-function imagesOnHosts(node: NodeApi): readonly string[] {
-  return [...node.envView().services.values()].filter(hasImagePorts).map(({ image }) => image);
+async function portsOnHosts(context: OperationContext): Promise<Parameters<typeof claimsWith>[0]> {
+  const services = [...nodeOf(context).envView().services.values()].filter(hasImagePorts);
+  const found = services.map(async ({ image: reference, source: project }) => {
+    const ports = (await declaredPorts(context, [reference], project)).get(reference) ?? [];
+    return { reference, project, ports };
+  });
+  return await Promise.all(found);
 }
 
 /**
@@ -154,14 +159,14 @@ function imagesOnHosts(node: NodeApi): readonly string[] {
 function portsOn(
   node: NodeApi,
   host: HostView,
-  declared: ReadonlyMap<string, readonly string[]>,
+  declared: Parameters<typeof claimsWith>[0],
 ): readonly string[] {
   const { services } = node.envView();
   const inputs = node.committedPlan()?.inputs;
   const leaseOf = (id: ObjectId): LeaseName | null =>
     inputs === undefined ? null : leaseNameOfService(id, inputs);
   const holders = node.leaseHolders();
-  const claimsOf = claimsWith([...declared].map(([reference, ports]) => ({ reference, ports })));
+  const claimsOf = claimsWith(declared);
   const found = instancesOf(node, host).instances.flatMap(({ service: name }) => {
     const service = services.get(name);
     const lease = service === undefined ? null : leaseOf(service.id);

@@ -25,6 +25,9 @@ import { changeServices } from './service-change.ts';
 import { asPlanned, restorePreviousPuts } from '../desired/file-edits.ts';
 import { serviceCommands } from '../../commands/core/services.ts';
 import { refuse } from '../../base/errors.ts';
+import { imageOf, imagePointer } from '../../../crdt/stored-images.ts';
+import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
+import { withKeptVersions } from '../images/image-records.ts';
 
 export const rollbackOperations: readonly Operation[] = [
   handle(serviceCommands['service rollback'], async (context, given) => {
@@ -38,10 +41,13 @@ export const rollbackOperations: readonly Operation[] = [
     const only = targets.length === 1 ? targets[0] : undefined;
     const to = only ? ` to ${previousVersionName(only.former, only.service)}` : '';
     const message = `roll back ${listed(services.map(({ name }) => name))}${to}`;
-    const also = targets.flatMap(({ images, former }) => [
-      ...images,
-      ...restorePreviousPuts(node, former),
-    ]);
+    const also = [
+      ...withKeptVersions(
+        node,
+        targets.flatMap(({ images }) => images),
+      ),
+      ...targets.flatMap(({ former }) => restorePreviousPuts(node, former)),
+    ];
     const previousVersions = new Map(targets.map(({ service, former }) => [service.id, former]));
     const warnings = targets.flatMap(({ dataWarning }) => dataWarning ?? []);
     // Also show the warnings now, in case the wait fails.
@@ -68,15 +74,23 @@ interface RollbackTarget {
 /** Returns the version that a service would be rolled back to, or null if it has no previous version. */
 function findRollbackTarget(node: NodeApi, service: Service): RollbackTarget | null {
   const change = changesOf(node).find((one) => one.service === service.id);
-  const held = node.envView().images.get(service.image);
+  const view = node.envView();
+  const held = imageOf(service, view.images);
   const way = rollbackTargetOf(change, asPlanned(node, service), held === undefined ? [] : [held]);
   if (way === null) return null;
   const { number, formerImage } = way;
   const former = withContainerSettingsOf(way.former, service);
-  const isOther =
-    formerImage !== null &&
-    node.envView().images.get(formerImage.reference)?.manifest !== formerImage.manifest;
-  const images = isOther ? [putOf(node, formerImage)] : [];
+  const images: LeafPut[] = [];
+  if (formerImage !== null && imageOf(former, view.images)?.manifest !== formerImage.manifest) {
+    const tag = imageTagOf(view, former);
+    images.push(putOf(node, { ...formerImage, project: tag.project }));
+    if (formerImage.ports !== undefined)
+      images.push({
+        object: 'settings',
+        pointer: imagePointer(tag, 'exposed'),
+        value: formerImage.ports,
+      });
+  }
   return { service, number, former, images, dataWarning: dataWarningOf(node, service, way) };
 }
 

@@ -4,6 +4,7 @@ import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { isComposeService } from '../../../crdt/projects/ownership.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /**
  * Warns about hosts that have just received a role but cannot run its images, because the cluster stores them for a
@@ -42,13 +43,12 @@ export function incompatibleImageWarnings(
  */
 function incompatibleImagesFor({
   services,
-  images = [],
+  images: stored,
 }: Pick<PlanInputs, 'services' | 'images'>): (host: PlanHost) => readonly string[] {
-  const platforms = new Map(images.map(({ reference, platform }) => [reference, platform]));
   /** The roles that use each image, grouped by the image's platform. */
   const used = new Map<string, Map<string, Set<string>>>();
-  for (const { role, image, platform: chosen } of services) {
-    const platform = platforms.get(image);
+  for (const { role, image, source, platform: chosen } of services) {
+    const platform = imageOf({ image, source }, stored)?.platform;
     if (chosen !== undefined || platform === undefined) continue;
     const images = used.get(platform) ?? new Map<string, Set<string>>();
     used.set(platform, images.set(image, (images.get(image) ?? new Set()).add(role)));

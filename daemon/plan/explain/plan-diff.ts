@@ -13,7 +13,7 @@ import { candidatesOf } from '../leases/candidates.ts';
 import { isDrainedReason } from '../placement/eligibility.ts';
 import { compareSlots, keyOf } from '../placement/order.ts';
 import { changedFields } from './version-diff.ts';
-import { imageOf } from '../rollout/rollout-records.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /**
  * Returns the steps that lead from one plan to the next. `before` is null if nothing was ever committed. `asked` is the

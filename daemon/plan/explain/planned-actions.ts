@@ -19,8 +19,9 @@ import { committedInputs, leaseNameOfService, leaseSubjects, storageOf } from '.
 import { compareSlots, keyOf } from '../placement/order.ts';
 import { containerSpec } from '../render/render.ts';
 import { revisionOf } from '../rollout/revisions.ts';
-import { imageOf, rolloutOf } from '../rollout/rollout-records.ts';
+import { rolloutOf } from '../rollout/rollout-records.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 const hostIsGone = 'its host was removed';
 
@@ -99,6 +100,12 @@ function newlyImmediateServices(
   const was = new Set(before.changes?.flatMap((one) => (one.isNow === true ? one.service : [])));
   const ids = new Set(isNow.flatMap(({ service }) => (was.has(service) ? [] : service)));
   return services.flatMap(({ id, name }) => (ids.has(id) ? name : []));
+}
+
+/** Returns what a service's containers take from its image, whichever record the image is stored in. */
+function contentOf(service: Service, { images }: PlanInputs): unknown {
+  const { manifest = null, ports = null } = imageOf(service, images) ?? {};
+  return [manifest, ports];
 }
 
 /** Returns the names of the services that the plan may affect, usually a few out of thousands. */
@@ -224,7 +231,7 @@ function recreationCheck(
   const hurried = new Set(newlyImmediateServices(before.inputs, after.inputs));
   const hasChanged = memoized((service: Service): boolean => {
     const was = previous.get(service.name)!;
-    const isSameImage = isSameValue(imageOf(was, earlier.images), imageOf(service, later.images));
+    const isSameImage = isSameValue(contentOf(was, earlier), contentOf(service, later));
     const isSame = isSameImage && isSameValue(was, service) && !isOtherAround(service, was);
     return hurried.has(service.name) || !isSame;
   });

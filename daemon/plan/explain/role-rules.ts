@@ -4,7 +4,7 @@ import type { Role } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { ClusterError } from '../../base/errors.ts';
-import { imageOf } from '../rollout/rollout-records.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /** Machines of one model report slightly different amounts of memory. */
 const memoryTolerance = 0.05;

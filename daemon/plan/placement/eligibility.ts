@@ -8,6 +8,7 @@ import type { Role, Service, ImageEntry } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { matchesPlatform, architectureIn } from '../../../crdt/containers/platforms.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /** A service or a storage. Each is assigned to a role. */
 export interface Placeable extends Pick<Service, 'follows' | 'hostPaths'> {
@@ -17,11 +18,12 @@ export interface Placeable extends Pick<Service, 'follows' | 'hostPaths'> {
   /** The OS and CPU architecture that the service requires. If omitted, the image's platform is used when known. */
   readonly platform?: string;
   readonly image?: string;
+  readonly source?: string;
   readonly placement: Pick<Service['placement'], 'where'>;
   readonly needs?: number;
 }
 
-type Images = readonly Pick<ImageEntry, 'reference' | 'platform'>[];
+type Images = readonly Pick<ImageEntry, 'reference' | 'project' | 'notFor' | 'platform'>[];
 
 /**
  * Returns a function that checks whether a service or storage may be placed on a host. In addition to the rules of
@@ -48,8 +50,8 @@ function supportsPlatform({ processors }: PlanHost, platform: string | undefined
 
 /** Returns a function that looks up the platform required by a service or its image. Undefined means any platform. */
 export function platformsOf(images: Images = []): (what: Placeable) => string | undefined {
-  const known = new Map(images.map(({ reference, platform }) => [reference, platform]));
-  return ({ platform, image = '' }) => platform ?? known.get(image);
+  return ({ platform, image = '', source }) =>
+    platform ?? imageOf({ image, source }, images)?.platform;
 }
 
 /**

@@ -14,7 +14,6 @@ import { renderTemplate, renderSecrets, type TemplateRef } from '../../../crdt/f
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import { Goals } from '../rollout/rollout-goals.ts';
-import { imageOf } from '../rollout/rollout-records.ts';
 import { containerHash, workHash } from './container-hash.ts';
 import { containerFiles, hostFiles, immutableFileSettings } from '../files/render-files.ts';
 import { holderOf } from '../leases/holders.ts';
@@ -50,6 +49,7 @@ import type {
 import { placeholderOf } from '../../../crdt/files/secrets.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { isReplicaHost, mayHaveFiles } from '../../../crdt/replica-hosts.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 const numbersOf = memoized(({ numbers }: PlanInputs) => new Map(numbers));
 

@@ -2,7 +2,7 @@
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import { sharesHost } from '../render/render-settings.ts';
 import { revisionOf } from './revisions.ts';
-import { imageOf } from './rollout-records.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /**
  * Records in each such service the revisions of those dependencies. They are part of its own revision, so it gets a

@@ -9,7 +9,8 @@ import { inSameProject, isComposeService } from '../../../crdt/projects/ownershi
 import { projectOf, ownerOf } from '../../../crdt/projects/project.ts';
 import { isOtherImage } from '../explain/version-diff.ts';
 import { isWritten, writesToStorage } from './replacement.ts';
-import { imageOf, rolloutOf, type RollbackTarget } from './rollout-records.ts';
+import { rolloutOf, type RollbackTarget } from './rollout-records.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 interface Migration {
   /** What may have changed the data, such as 'the new image'. */

@@ -6,8 +6,8 @@ import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { Service, ImageEntry } from '../../../crdt/objects.ts';
 import type { PlanInputs, ServiceChange } from '../../../crdt/plan.ts';
-import { imageOf } from './rollout-records.ts';
 import { withContainerSettingsOf, revisionOf } from './revisions.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 export interface VersionedSpec {
   readonly service: Service;

@@ -11,7 +11,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 import { isJob } from '../render/render-settings.ts';
 import { withContainerSettingsOf, revisionOf } from './revisions.ts';
 import { describeVersionChanges } from '../explain/version-diff.ts';
-import { memoized } from '../../../crdt/memoized.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /** The first feature level at which plans record the previous versions of services. */
 export const changesLevel = 5;
@@ -191,21 +191,11 @@ function rolloutRecordFor(
   return { ...made, former: change.former, formerImage: change.formerImage };
 }
 
-/** Caches images by reference. Image lists are immutable and are queried frequently. */
-const imagesByReference = memoized(
-  (images: readonly ImageEntry[]) => new Map(images.map((entry) => [entry.reference, entry])),
-);
-
-export function imageOf(
-  { image }: Pick<Service, 'image'>,
-  images: readonly ImageEntry[] | undefined,
-): ImageEntry | undefined {
-  return images === undefined ? undefined : imagesByReference(images).get(image);
-}
-
 export function rolloutOf(
   { id }: Pick<Service, 'id'>,
   { changes }: Pick<Decided, 'changes'>,
 ): ServiceChange | undefined {
   return changes?.find(({ service }) => service === id);
 }
+
+export { imageOf };

@@ -3,7 +3,7 @@ import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import type { FieldRow } from '../answers.ts';
 import { isLocal, type Fields } from './fields.ts';
-import { imagePrefix, ownerOf } from './paths.ts';
+import { ownerOf, isImagePath } from './paths.ts';
 
 export const rowsMax = 1_000;
 export const localText = '(set in each environment)';
@@ -19,7 +19,7 @@ export function fieldRow(path: string, values: readonly LeafValue[], isViewer = 
   const start = Math.max(0, common - valueCharsMax / 4);
   const [from = null, to = null] = values.map((value, i) => {
     if (isLocal(value)) return localText;
-    if (path.startsWith(imagePrefix) && Array.isArray(value))
+    if (isImagePath(path) && Array.isArray(value))
       return String(value[1]).replace('sha256:', '').slice(0, 12);
     const shown = isViewer ? hideInLeaf(path.slice(ownerOf(path).length), value) : value;
     const text = texts[i] ?? '';

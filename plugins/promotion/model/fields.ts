@@ -7,12 +7,23 @@ import type { ConfigObject, ObjectKind, SpecOf } from '../../../crdt/kinds/kinds
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
+import type { Service } from '../../../crdt/objects.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { imagePrefix, leafPromotion, objectPath, ownerOf, promotionOf, travels } from './paths.ts';
+import {
+  leafPromotion,
+  objectPath,
+  ownerOf,
+  promotionOf,
+  travels,
+  imagePath,
+  isImagePath,
+} from './paths.ts';
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import { Reading } from '../../../crdt/document/leaf-reading.ts';
 import { variantsForm } from '../../../crdt/kinds/file-body.ts';
 import { ownSecretPrefix, repositorySecretPrefix } from '../../../crdt/files/secrets.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
+import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
 
 /** The values of fields by path. Fields that are not set are omitted. */
 export type Snapshot = ReadonlyMap<string, LeafValue>;
@@ -63,15 +74,16 @@ export const snapshotOf = memoized((view: EnvView): Snapshot => {
     for (const object of objectsOf(view, kind).values())
       if (![ownSecretPrefix, repositorySecretPrefix].some((one) => object.name.startsWith(one)))
         for (const [path, value] of flatten(kind, object)) snapshot.set(path, value);
-  for (const { name, image, env } of view.services.values()) {
+  for (const service of view.services.values()) {
+    const { name, env } = service;
     for (const variable of localVariables(view, name))
       if (Object.hasOwn(env, variable))
         snapshot.set(objectPath('service', name) + pointerOf('env', variable), localValue);
-    const stored = view.images.get(image);
+    const stored = imageOf(service, view.images);
     if (stored === undefined) continue;
     const { manifest, imageId, sizeBytes, platform } = stored;
     const more = platform === undefined ? [] : [platform];
-    snapshot.set(imagePrefix + image, [manifest, imageId, sizeBytes, ...more]);
+    snapshot.set(imagePathIn(view, service), [manifest, imageId, sizeBytes, ...more]);
   }
   return snapshot;
 });
@@ -86,11 +98,11 @@ export function difference(before: Snapshot, after: Snapshot): Fields {
     if (isNew ? promotionOf(path) === 'stays' : !travels(path)) continue;
     add(path);
     // The target may no longer have an image that an earlier change brought, so it is pinned again.
-    const image = imagePathOf(path, value);
+    const image = imagePathOf(path, value, after);
     if (image !== null && after.has(image)) add(image);
   }
   for (const path of before.keys()) {
-    if (after.has(path) || path.startsWith(imagePrefix)) continue;
+    if (after.has(path) || isImagePath(path)) continue;
     const owner = ownerOf(path);
     if (after.has(owner) ? travels(path) : before.has(owner) && promotionOf(path) !== 'stays')
       add(path);
@@ -98,11 +110,21 @@ export function difference(before: Snapshot, after: Snapshot): Fields {
   return sorted(fields);
 }
 
-/** If the field is a service's image name, returns the path of that image's content. */
-export function imagePathOf(path: string, value: LeafValue): string | null {
-  return typeof value === 'string' && /^services\/[^/]+\/image$/.test(path)
-    ? imagePrefix + value
-    : null;
+export function imagePathIn(view: EnvView, service: Service): string {
+  const { reference, project } = imageTagOf(view, service);
+  return imagePath(reference, project === undefined ? undefined : service.name);
+}
+
+/** If the field is a service's image name, returns the path of that image's content: its own, if `among` has that. */
+export function imagePathOf(
+  path: string,
+  value: LeafValue,
+  among: Snapshot | Fields = new Map(),
+): string | null {
+  if (typeof value !== 'string') return null;
+  const service = /^services\/([^/]+)\/image$/.exec(path)?.[1];
+  if (service === undefined) return null;
+  return imagePath(value, among.has(imagePath(value, service)) ? service : undefined);
 }
 
 /** Combines successive changes: each field goes from its first old value to its last new one. */
@@ -142,7 +164,7 @@ export function blobsIn(fields: Fields): ReadonlyMap<string, string> {
 }
 
 function blobsOfField(path: string, value: LeafValue): readonly unknown[] {
-  if (path.startsWith(imagePrefix)) return Array.isArray(value) ? [value[0]] : [];
+  if (isImagePath(path)) return Array.isArray(value) ? [value[0]] : [];
   const [section, , field] = path.split('/');
   if (section === 'services' && (field === 'carries' || field === 'mounts'))
     return carriedBlobs({ [field]: { path: String(value) } });

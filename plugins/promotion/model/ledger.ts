@@ -5,7 +5,6 @@ import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import {
   difference,
-  renamed,
   snapshotOf,
   where,
   type Fields,
@@ -16,6 +15,7 @@ import { isCovered } from './paths.ts';
 import { entrySchema, labeledSchema, unpack, type Entry, type Labeled } from './records.ts';
 import { isSupported, withoutApiSites } from './sites.ts';
 import type { Change } from './change.ts';
+import { localFields } from './images.ts';
 
 export interface Ledger {
   /** The newest entry of each change by its ID, oldest first. */
@@ -95,7 +95,7 @@ export const baselineOf = memoized((view: EnvView): Snapshot => {
   const { active, sites } = ledgerOf(view);
   const baseline = new Map<string, LeafValue>();
   for (const { change } of active)
-    for (const [path, [, value]] of renamed(change.fields, sites)) {
+    for (const [path, [, value]] of localFields(view, change.fields, sites)) {
       if (value === null) baseline.delete(path);
       else baseline.set(path, value);
     }
@@ -123,11 +123,11 @@ export const openEditsOf = memoized((view: EnvView): ReadonlyMap<string, Ledger[
       (path, [, to]) =>
         waitingOf(view).has(path) &&
         !later.some(({ change }) => {
-          const [, value] = renamed(change.fields, sites).get(path) ?? [];
+          const [, value] = localFields(view, change.fields, sites).get(path) ?? [];
           return value !== undefined && !precedes(edits, edit, path, value, to);
         }),
     );
-    const images = new Set([...fields].map(([path, [, to]]) => imagePathOf(path, to)));
+    const images = new Set([...fields].map(([path, [, to]]) => imagePathOf(path, to, edit.fields)));
     return fields.size === 0
       ? []
       : { ...edit, fields: where(edit.fields, (path) => fields.has(path) || images.has(path)) };

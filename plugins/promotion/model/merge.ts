@@ -9,7 +9,7 @@ import {
   type Transition,
   isLocal,
 } from './fields.ts';
-import { imagePrefix, isCovered, ownerOf, travels } from './paths.ts';
+import { isCovered, ownerOf, travels, isImagePath } from './paths.ts';
 
 export interface MergeInput {
   readonly target: Snapshot;
@@ -55,13 +55,14 @@ class Merge {
 
   run(): Merged {
     const owners = Map.groupBy(this.#all.keys(), ownerOf);
-    const images = [...owners.keys()].filter((owner) => owner.startsWith(imagePrefix));
-    for (const [owner, paths] of owners)
-      if (!owner.startsWith(imagePrefix)) this.#object(owner, paths);
-    const named = new Set([...this.#writes].map(([path, [, to]]) => imagePathOf(path, to)));
+    const images = [...owners.keys()].filter((owner) => isImagePath(owner));
+    for (const [owner, paths] of owners) if (!isImagePath(owner)) this.#object(owner, paths);
+    const named = new Set(
+      [...this.#writes].map(([path, [, to]]) => imagePathOf(path, to, this.#all)),
+    );
     if (images.length > 0)
       for (const [path, value] of this.#input.target)
-        if (!this.#writes.has(path)) named.add(imagePathOf(path, value));
+        if (!this.#writes.has(path)) named.add(imagePathOf(path, value, this.#all));
     for (const image of images) if (named.has(image)) this.#image(image);
     return { writes: sorted(this.#writes), kept: this.#kept, obstacles: this.#obstacles };
   }
@@ -103,7 +104,7 @@ class Merge {
     if (!replacesOwn && this.#isSeen(path)) return this.#write(path);
     const isTaken = isCovered(path, this.#input.take);
     if (isTaken && this.#input.dependencyOf?.(path) === undefined) this.#write(path);
-    else if (replacesOwn || !equalLeaves(from, to) || path.startsWith(imagePrefix))
+    else if (replacesOwn || !equalLeaves(from, to) || isImagePath(path))
       this.#block({ kind: 'conflict', path, values: [this.#current(path), to] });
   }
 

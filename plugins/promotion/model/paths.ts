@@ -1,6 +1,7 @@
 /**
  * Paths name fields independently of an environment: 'services/shop/image' is a field, 'services/shop' is the existence
- * of the service, and 'images/demo/shop:4' is the content of an image.
+ * of the service, and 'images/demo/shop:4' is the content of an image. A project has its own version of a tag, so
+ * the image of one of its services is 'serviceImages/shop-web/demo/shop:4'.
  */
 import { pointerOf, segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import type { Promotion } from '../../../crdt/kinds/field.ts';
@@ -14,7 +15,28 @@ export interface FieldPlace {
   readonly pointer: string;
 }
 
-export const imagePrefix = 'images/';
+export function imagePath(reference: string, service?: string): string {
+  return service === undefined ? `images/${reference}` : `serviceImages/${service}/${reference}`;
+}
+
+export function isImagePath(path: string): boolean {
+  return path.startsWith('images/') || path.startsWith('serviceImages/');
+}
+
+/** Returns null for a path that is not an image's. */
+export function parseImagePath(path: string): { reference: string; service?: string } | null {
+  if (!isImagePath(path)) return null;
+  const [section, ...rest] = path.split('/');
+  return section === 'images'
+    ? { reference: rest.join('/') }
+    : { reference: rest.slice(1).join('/'), service: rest[0]! };
+}
+
+/** Names the image of a path for people, as 'demo/shop:4' or 'demo/shop:4 of shop-web'. */
+export function imageTitle(path: string): string {
+  const { reference, service } = parseImagePath(path)!;
+  return service === undefined ? reference : `${reference} of ${service}`;
+}
 
 const kindsBySection = new Map(objectKinds.map((kind) => [sectionInFile(kind), kind]));
 const fieldsByLeaf = new Map(
@@ -35,7 +57,7 @@ export function objectPath(kind: ObjectKind, name: string): string {
 
 export function ownerOf(path: string): string {
   const end = path.indexOf('/', path.indexOf('/') + 1);
-  return end < 0 || path.startsWith(imagePrefix) ? path : path.slice(0, end);
+  return end < 0 || isImagePath(path) ? path : path.slice(0, end);
 }
 
 /** Returns null for an image, and for a kind that this release does not know. */
@@ -48,7 +70,7 @@ export function placeOf(path: string): FieldPlace | null {
 }
 
 export function promotionOf(path: string, value: LeafValue = null): Promotion {
-  if (path.startsWith(imagePrefix)) return 'travels';
+  if (isImagePath(path)) return 'travels';
   const place = placeOf(path);
   return place === null ? 'stays' : leafPromotion(place.kind, place.pointer, value);
 }
@@ -73,3 +95,5 @@ export function isCovered(path: string, prefixes: ReadonlySet<string>): boolean 
     if (prefixes.has(path.slice(0, end))) return true;
   return false;
 }
+
+export const imagePrefix = 'images/';

@@ -2,9 +2,10 @@
 import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { renamed, snapshotOf } from './fields.ts';
+import { snapshotOf } from './fields.ts';
 import { hasChange, ledgerOf } from './ledger.ts';
-import { imagePrefix, isCovered, ownerOf, travels } from './paths.ts';
+import { isCovered, ownerOf, travels, isImagePath } from './paths.ts';
+import { localFields } from './images.ts';
 
 /** Maps the IDs of promoted changes to those of their fields that have a value from before the change again. */
 export const undoneOf = memoized((view: EnvView): ReadonlyMap<string, ReadonlySet<string>> => {
@@ -13,14 +14,12 @@ export const undoneOf = memoized((view: EnvView): ReadonlyMap<string, ReadonlySe
   // For each field, the change that replaced its current value, and all later changes of the field.
   const writers = new Map<string, string[]>();
   for (const { change, action, before, kept } of active) {
-    const fields = renamed(change.fields, sites);
+    const fields = localFields(view, change.fields, sites);
     const skipped = stays.union(new Set(kept));
     for (const [path, [from, to]] of fields) {
       const [owner, value] = [ownerOf(path), current.get(path) ?? null];
       const isNew = fields.get(owner)?.[0] === null && !(owner in before);
-      const canReturn = current.has(owner)
-        ? travels(path) && !isNew
-        : !path.startsWith(imagePrefix);
+      const canReturn = current.has(owner) ? travels(path) && !isNew : !isImagePath(path);
       const isEarlier =
         equalLeaves(value, from) || (path in before && equalLeaves(value, before[path]!));
       if (action === 'published' || equalLeaves(value, to) || isCovered(path, skipped))

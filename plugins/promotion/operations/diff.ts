@@ -9,7 +9,7 @@ import { segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import type { ChangeDetails } from '../answers.ts';
 import { fieldRows, localText } from '../model/display.ts';
 import { imagePathOf, isLocal, where, type Fields, type Snapshot } from '../model/fields.ts';
-import { imagePrefix, ownerOf, placeOf } from '../model/paths.ts';
+import { ownerOf, placeOf, imageTitle, isImagePath } from '../model/paths.ts';
 import { compareDefinitions } from '../../../daemon/operations/history/compare-definitions.ts';
 
 /** `base` supplies the other fields of the changed objects. */
@@ -21,15 +21,17 @@ export async function describeFields(
   const sideOf = (side: 0 | 1): Snapshot =>
     new Map([...base, ...[...fields].map(([path, step]) => [path, step[side]] as const)]);
   const [before, after] = [sideOf(0), sideOf(1)];
-  const users = [...after].filter(([path, value]) => fields.has(imagePathOf(path, value) ?? ''));
+  const users = [...after].filter(([path, value]) =>
+    fields.has(imagePathOf(path, value, after) ?? ''),
+  );
   const owners = new Set([...fields, ...users].map(([path]) => ownerOf(path)));
   const objects = await compareDefinitions(
     definitionsOf(before, owners),
     definitionsOf(after, owners),
     isHidden,
   );
-  const used = new Set(users.map(([path, value]) => imagePathOf(path, value)));
-  const images = where(fields, (path) => path.startsWith(imagePrefix) && !used.has(path));
+  const used = new Set(users.map(([path, value]) => imagePathOf(path, value, after)));
+  const images = where(fields, (path) => isImagePath(path) && !used.has(path));
   return { ...fieldRows(fields, isHidden), diff: [...objects, ...imageDiffs(images)] };
 }
 
@@ -43,7 +45,7 @@ function definitionsOf(snapshot: Snapshot, owners: ReadonlySet<string>): Definit
     for (const [path, value] of own) {
       const pointer = path.slice(owner.length);
       if (value === null || pointer === '') continue;
-      notes.push(...imageNotes(snapshot.get(imagePathOf(path, value) ?? '')));
+      notes.push(...imageNotes(snapshot.get(imagePathOf(path, value, snapshot) ?? '')));
       if (!isLocal(value)) leaves.set(pointer, value);
       else if (pointer.startsWith('/env/')) leaves.set(pointer, localText);
       else notes.push(`${segmentsOf(pointer).join('.')}: ${localText}`);
@@ -55,7 +57,7 @@ function definitionsOf(snapshot: Snapshot, owners: ReadonlySet<string>): Definit
 
 function imageDiffs(images: Fields): readonly ObjectDiff[] {
   return [...images].map(([path, [from, to]]) => ({
-    object: `image ${path.slice(imagePrefix.length)}`,
+    object: `image ${imageTitle(path)}`,
     action: from === null ? 'added' : 'changed',
     lines: [
       ...imageNotes(from).map((note) => `- # ${note}`),

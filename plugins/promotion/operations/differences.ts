@@ -9,10 +9,11 @@ import type { DifferenceRow } from '../answers.ts';
 import { fieldRow } from '../model/display.ts';
 import { renamed, renamedPath, snapshotOf, ownValues } from '../model/fields.ts';
 import { baselineOf, hasChange, ledgerOf, siteNames, waitingOf } from '../model/ledger.ts';
-import { imagePrefix, isCovered, ownerOf, travels } from '../model/paths.ts';
+import { isCovered, ownerOf, travels, isImagePath } from '../model/paths.ts';
 import { undoneOf } from '../model/undone.ts';
 import { rolloutFields } from './states.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
+import { localFields } from '../model/images.ts';
 
 /** Maps the fields that only `view` has changed, by the names that `other` uses, to the reason why `other` lacks them. */
 function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {
@@ -20,7 +21,7 @@ function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {
   const ledger = ledgerOf(other);
   for (const { change } of ledgerOf(view).active) {
     const state = ledger.entries.has(change.id) ? 'was reverted' : 'is pending';
-    for (const path of renamed(change.fields, ledger.sites).keys()) {
+    for (const path of localFields(other, change.fields, ledger.sites).keys()) {
       if (hasChange(ledger, change.id) && !undoneOf(other).get(change.id)?.has(path))
         causes.delete(path);
       else causes.set(path, `${change.name} ${state} in ${other.env}`);
@@ -50,8 +51,7 @@ export function differences(
     .flatMap((path) => {
       const owner = ownerOf(path);
       const values = [a.get(path) ?? null, b.get(path) ?? null] as const;
-      const isListed =
-        (a.has(owner) && b.has(owner)) || (path === owner && !path.startsWith(imagePrefix));
+      const isListed = (a.has(owner) && b.has(owner)) || (path === owner && !isImagePath(path));
       if (!isListed || path === `${owner}/source`) return [];
       if (equalLeaves(...values)) {
         const failed = rollouts.flatMap(({ env, fields }) =>

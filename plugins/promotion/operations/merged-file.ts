@@ -1,6 +1,6 @@
 /** Turns merged fields into the objects that `apply` writes, and finds the values that the target lacks for them. */
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { pointerOf, segmentsOf } from '../../../crdt/document/leaves.ts';
+import { segmentsOf } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { variablesPointer, localVariables } from '../../../crdt/file/project-origin.ts';
 import { secretsInTexts, valuesIn } from '../../../crdt/file/templates.ts';
@@ -17,8 +17,11 @@ import {
 import type { EnvView } from '../../../crdt/model.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { isLocal, specOf, type Fields } from '../model/fields.ts';
-import { imagePrefix, objectPath, ownerOf, placeOf } from '../model/paths.ts';
+import { objectPath, ownerOf, placeOf, isImagePath, parseImagePath } from '../model/paths.ts';
 import { hasPassword } from '../../../crdt/compose/secrets/guess.ts';
+import { imagePointer } from '../../../crdt/stored-images.ts';
+import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
+import { tagAfter } from '../model/images.ts';
 
 type Objects = { readonly kind: ObjectKind; readonly object: ConfigObject }[];
 
@@ -53,17 +56,28 @@ export class MergedFile {
     });
     this.#given = new Map([...values, ...Object.entries(set)]);
     const groups = Map.groupBy(writes, ([path]) => ownerOf(path));
-    for (const { name, image } of view.services.values()) {
-      if (!writes.has(imagePrefix + image)) continue;
-      const owner = objectPath('service', name);
+    const images = new Map(
+      writes
+        .keys()
+        .filter(isImagePath)
+        .map((path) => {
+          const { reference, service } = parseImagePath(path)!;
+          const tag =
+            service === undefined ? { reference } : tagAfter(view, writes, service, reference);
+          return [path, imagePointer(tag)];
+        }),
+    );
+    const written = new Set(images.values());
+    for (const service of view.services.values()) {
+      if (!written.has(imagePointer(imageTagOf(view, service)))) continue;
+      const owner = objectPath('service', service.name);
       groups.set(owner, groups.get(owner) ?? []);
     }
     this.owners = new Set(groups.keys());
     for (const [owner, fields] of groups) {
       const place = placeOf(owner);
       if (place !== null) this.#add(place, new Map(fields), newId);
-      else
-        this.#setting(pointerOf('images', owner.slice(imagePrefix.length)), writes.get(owner)![1]);
+      else if (images.has(owner)) this.#setting(images.get(owner)!, writes.get(owner)![1]);
     }
   }
 

@@ -2,8 +2,10 @@
 import { segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
 import type { Fields } from '../model/fields.ts';
-import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
+import { objectPath, ownerOf, imagePath } from '../model/paths.ts';
 import { envDoc, type NodeApi, type PastEdit } from '../../../daemon/node-api.ts';
+import { parseImageKey } from '../../../crdt/stored-images.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 
 /** How many of the newest edits are searched for authors and for earlier values. */
 const searchedMax = 500;
@@ -19,8 +21,12 @@ export function writesOf(node: NodeApi, edit: PastEdit): ReadonlyMap<string, Lea
   const reader = node.reader(edit.doc);
   const writes = new Map<string, LeafValue>();
   for (const { object, pointer, value } of node.past.writes(edit)) {
-    if (object === 'settings' && pointer.startsWith('/images/'))
-      writes.set(imagePrefix + segmentsOf(pointer)[1], value);
+    if (object === 'settings' && pointer.startsWith('/images/')) {
+      const { reference, project } = parseImageKey(segmentsOf(pointer)[1]!);
+      const users =
+        project === undefined ? [undefined] : projectOf(node.envView(), project).services;
+      for (const user of users) writes.set(imagePath(reference, user?.name), value);
+    }
     const stored = reader.leaf(object, '/kind');
     const kind = objectKinds.find((one) => one === stored);
     if (kind === undefined) continue;

@@ -8,7 +8,7 @@ import { formatValue } from '../format.ts';
 import { fieldRow } from '../model/display.ts';
 import { blobsIn, snapshotOf, type Fields, ownValues } from '../model/fields.ts';
 import type { Obstacle } from '../model/merge.ts';
-import { imagePrefix, objectPath, placeOf, promotionOf } from '../model/paths.ts';
+import { objectPath, placeOf, promotionOf, imageTitle, isImagePath } from '../model/paths.ts';
 import type { Offer } from '../model/records.ts';
 import { promotionLevel } from '../schema.ts';
 import type { Source } from '../sources.ts';
@@ -39,7 +39,7 @@ export function withExamples(
 /** Names an object or field for a sentence, such as 'service shop' or 'update.watch of service shop'. */
 function titleOf(path: string): string {
   const place = placeOf(path);
-  if (place === null) return path.replace(imagePrefix, 'image ');
+  if (place === null) return isImagePath(path) ? `image ${imageTitle(path)}` : path;
   const object = `${place.kind} ${place.name}`;
   if (place.pointer === '') return object;
   const keys = segmentsOf(`/${fieldInFile(place.pointer.slice(1))}`);
@@ -103,7 +103,7 @@ export function supportQuestions(
       .filter(
         ([path, [, to]]) =>
           promotionOf(path) === 'stays' ||
-          (path.startsWith(imagePrefix) && blobsIn(new Map([[path, [null, to]]])).size === 0),
+          (isImagePath(path) && blobsIn(new Map([[path, [null, to]]])).size === 0),
       )
       .map(([path]) =>
         blocker(

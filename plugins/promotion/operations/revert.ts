@@ -4,7 +4,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer } from '../answers.ts';
-import { imagePathOf, renamed, where, type Fields, type Transition } from '../model/fields.ts';
+import { imagePathOf, where, type Fields, type Transition } from '../model/fields.ts';
 import { baselineOf, ledgerOf } from '../model/ledger.ts';
 import { ownerOf, isCovered } from '../model/paths.ts';
 import { entryPut, type Entry, offerOf } from '../model/records.ts';
@@ -13,6 +13,7 @@ import { deploy, type MergeParams } from './deploy.ts';
 import { findOffer } from './select.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { notFound } from '../../../daemon/base/only-match.ts';
+import { localFields, localImagePaths } from '../model/images.ts';
 
 export async function revert(
   context: OperationContext,
@@ -46,7 +47,8 @@ export async function revert(
 
 function opposite(view: EnvView, { change, action, before, kept }: Entry): Fields {
   const fields = new Map<string, Transition>();
-  for (const [path, [from, to]] of renamed(change.fields, ledgerOf(view).sites)) {
+  const pathsOf = localImagePaths(view, change.fields);
+  for (const [path, [from, to]] of localFields(view, change.fields, ledgerOf(view).sites)) {
     // A published change lacks the fields that stay, and the first one lists all existing objects as new.
     if (action === 'published' && path === ownerOf(path) && [from, to].includes(true))
       throw new ClusterError('CONFLICT', {
@@ -54,13 +56,13 @@ function opposite(view: EnvView, { change, action, before, kept }: Entry): Field
         todo: 'undo its edits with `trellis history undo`',
       });
     fields.set(path, [to, from]);
-    const image = action === 'published' ? imagePathOf(path, from) : null;
+    const image = action === 'published' ? imagePathOf(path, from, baselineOf(view)) : null;
     if (image !== null && !fields.has(image))
       fields.set(image, [null, baselineOf(view).get(image) ?? null]);
   }
-  for (const [path, value] of Object.entries(before))
-    fields.set(path, [fields.get(path)?.[0] ?? null, value]);
-  for (const path of kept) fields.delete(path);
+  for (const [stored, value] of Object.entries(before))
+    for (const path of pathsOf(stored)) fields.set(path, [fields.get(path)?.[0] ?? null, value]);
+  for (const path of kept.flatMap(pathsOf)) fields.delete(path);
   return where(fields, (_, [from, to]) => !equalLeaves(from, to));
 }
 
@@ -75,7 +77,7 @@ function refuseIntermediate(
     for (const other of active) {
       const isSameBatch = other.batch !== undefined && other.batch === entry.batch;
       if (!isSameBatch || other.seq > entry.seq || reverted.includes(other)) continue;
-      const earlier = renamed(other.change.fields, sites);
+      const earlier = localFields(view, other.change.fields, sites);
       const [path] = where(
         opposite(view, entry),
         (one, [from]) => from !== null && earlier.has(one) && !isCovered(one, decided),

@@ -11,9 +11,10 @@ import { entryPut } from '../model/records.ts';
 import { MergedFile } from './merged-file.ts';
 import { newOffer, publish } from './publish.ts';
 import { envDoc } from '../../../daemon/node-api.ts';
-import { withImagePorts } from '../../../daemon/operations/images/image-config.ts';
+import { completeImagePuts } from '../../../daemon/operations/images/image-config.ts';
 import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { localFields } from '../model/images.ts';
 
 /** Missing values do not stop the copy, because the new environment has no hosts yet. Returns notes for the operator. */
 export async function seedEnvironment(
@@ -34,7 +35,7 @@ export async function seedEnvironment(
     ),
   );
   const isCopied = (path: string): boolean => !left.has(unitOf(path)) && !left.has(ownerOf(path));
-  const steps = [where(difference(new Map(), snapshot), isCopied)];
+  const steps = [localFields(view, where(difference(new Map(), snapshot), isCopied), new Map())];
   const { writes } = merge({ target: snapshotOf(view), steps, take: new Set(), keep: new Set() });
   const notes: string[] = [];
   if (left.size > 0)
@@ -58,7 +59,12 @@ export async function seedEnvironment(
   await publish(there, offer);
   const images = objects.puts.filter(({ pointer }) => pointer.startsWith('/images/'));
   const entry = entryPut({ ...offer, seq: ledgerOf(view).nextSeq, action: 'promoted' });
-  const puts = [...edit.puts, ...objects.puts, ...(await withImagePorts(context, images)), entry];
+  const puts = [
+    ...edit.puts,
+    ...objects.puts,
+    ...(await completeImagePuts(context, images)),
+    entry,
+  ];
   await editAndPlan(
     context,
     { wait: false, timeoutMs: 0 },

@@ -9,9 +9,10 @@ import {
   where,
   type Fields,
   type Transition,
+  imagePathIn,
 } from '../model/fields.ts';
 import { baselineOf, openEditsOf, waitingOf } from '../model/ledger.ts';
-import { imagePrefix, isCovered, objectPath, ownerOf, placeOf } from '../model/paths.ts';
+import { isCovered, objectPath, ownerOf, placeOf } from '../model/paths.ts';
 import type { Offer } from '../model/records.ts';
 import { recentEdits, writesOf } from './past-writes.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -99,9 +100,10 @@ function usedBy(node: NodeApi, owners: ReadonlySet<string>): readonly string[] {
   const planned = node.committedPlan()?.inputs.services ?? [];
   return planned
     .filter(({ name }) => owners.has(objectPath('service', name)))
-    .flatMap(({ role, follows, image, given }) => [
+    .map((service) => ({ ...service, path: imagePathIn(node.envView(), service) }))
+    .flatMap(({ role, follows, path, given }) => [
       objectPath('role', role),
-      imagePrefix + image,
+      path,
       ...(follows === undefined ? [] : [objectPath('storage', follows)]),
       ...(given?.values ?? []).map(([name]) => objectPath('value', name)),
       ...(given?.files ?? []).map(({ name }) => objectPath('file', name)),
@@ -130,7 +132,7 @@ export function waitingIn(node: NodeApi, { labels, paths }: Selection): Fields {
         );
     }
   const named = where(waiting, (path) => isCovered(path, paths));
-  const images = new Set([...named].map(([path, [, to]]) => imagePathOf(path, to)));
+  const images = new Set([...named].map(([path, [, to]]) => imagePathOf(path, to, waiting)));
   const all = compose([
     ...own.map(({ fields }) => fields),
     named,

@@ -5,15 +5,15 @@ import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ChangeState } from '../answers.ts';
 import {
-  renamed,
   snapshotOf,
   where,
   type Fields,
   type Snapshot,
   difference,
+  imagePathIn,
 } from '../model/fields.ts';
 import { ledgerOf } from '../model/ledger.ts';
-import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
+import { objectPath, ownerOf } from '../model/paths.ts';
 import type { Offer } from '../model/records.ts';
 import { undoneOf } from '../model/undone.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
@@ -21,6 +21,10 @@ import type { ConfigFile } from '../../../crdt/files/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
+import { imageKey, imageOf } from '../../../crdt/stored-images.ts';
+import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
+import { localFields, localImagePaths } from '../model/images.ts';
+import { definedFields } from '../../../daemon/base/defined.ts';
 
 /** From worst to best. A change has the worst state of its parts. */
 const ranking: readonly ChangeState[] = ['reverted', 'failed', 'saved', 'deploying', 'deployed'];
@@ -30,18 +34,19 @@ function worst(states: readonly (ChangeState | undefined)[]): ChangeState {
 }
 
 /** Returns the paths that make up a service's containers: the service, its image and its files. */
-function partsOf({ name, image, files = [] }: Service): readonly string[] {
+function partsOf(view: EnvView, service: Service): readonly string[] {
+  const { name, files = [] } = service;
   return [
     objectPath('service', name),
-    imagePrefix + image,
+    imagePathIn(view, service),
     ...files.map(({ file }) => objectPath('file', file)),
   ];
 }
 
 export function servicesOf(view: EnvView, fields: Fields): readonly string[] {
-  const owners = new Set(fields.keys().map(ownerOf));
+  const owners = new Set(fields.keys().flatMap(localImagePaths(view, fields)).map(ownerOf));
   return [...view.services.values()].flatMap((service) =>
-    partsOf(service).some((path) => owners.has(path)) ? service.name : [],
+    partsOf(view, service).some((path) => owners.has(path)) ? service.name : [],
   );
 }
 
@@ -62,9 +67,13 @@ export function rolloutFields(node: NodeApi): ReadonlyMap<string, 'failed' | 'de
         .map((one) => ({ ...file, ...one })),
     );
     const snapshotWith = (version: Service, configFiles: ConfigFile[], image?: ImageEntry | null) =>
-      snapshotOfLists(view, { services: [version], configFiles, images: image ? [image] : [] });
+      snapshotOfLists(view, {
+        services: [version],
+        configFiles,
+        images: image ? [{ ...image, ...definedFields(imageTagOf(view, version)) }] : [],
+      });
     const before = isFirst ? new Map() : snapshotWith(former, formerFiles, formerImage);
-    const after = snapshotWith(service, files, view.images.get(service.image));
+    const after = snapshotWith(service, files, imageOf(service, view.images));
     for (const path of difference(before, after).keys())
       found.set(path, state === 'back' || state === 'halted' ? 'failed' : 'deploying');
   }
@@ -82,7 +91,7 @@ function snapshotOfLists(
   return snapshotOf({
     ...view,
     ...Object.fromEntries(sections),
-    images: new Map(images.map((one) => [one.reference, one])),
+    images: new Map(images.map((one) => [imageKey(one), one])),
   });
 }
 
@@ -111,7 +120,10 @@ export function statesIn(
   // A failure is attributed to the newest change of its object, and not also to the one that created the object.
   const blamed = new Set<string>();
   for (const [id, { action, change }] of [...entries].toReversed()) {
-    const fields = where(renamed(change.fields, sites), (path) => !blamed.has(ownerOf(path)));
+    const fields = where(
+      localFields(node.envView(), change.fields, sites),
+      (path) => !blamed.has(ownerOf(path)),
+    );
     const state = action === 'reverted' ? action : stateOf(fields);
     // Rolling back one service must not hide that another one is still failing.
     own.set(id, state === 'deployed' && undoneOf(node.envView()).has(id) ? 'reverted' : state);

@@ -8,7 +8,7 @@ import { previousName, previousOf } from '../chain.ts';
 import { formatField } from '../format.ts';
 import { digestOf } from '../model/change.ts';
 import { fieldRows } from '../model/display.ts';
-import { renamed, snapshotOf, where, type Fields, renamedPath } from '../model/fields.ts';
+import { snapshotOf, where, type Fields, renamedPath } from '../model/fields.ts';
 import { ledgerOf, siteNames } from '../model/ledger.ts';
 import { ownerOf, travels } from '../model/paths.ts';
 import { withoutApiSites } from '../model/sites.ts';
@@ -16,6 +16,7 @@ import { recentEdits, writesOf } from '../operations/past-writes.ts';
 import { rolloutFields, servicesOf } from '../operations/states.ts';
 import { systemCrypto } from '../../../daemon/base/crypto.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
+import { localFields, localImagePaths } from '../model/images.ts';
 
 const ticketLifeMs = 10 * 60_000;
 const linesMax = 20;
@@ -37,12 +38,13 @@ export function untestedIn(
   const previous = previousOf(node);
   if (previous === null) return neverHad(node, all);
   const names = siteNames(node.envView(), previous.envView(), sites);
-  const there = renamed(all, names);
+  const there = localFields(previous.envView(), all, names);
+  const imagePaths = localImagePaths(previous.envView(), all);
   const unknown = neverHad(previous, there);
   const rolling = rolloutFields(previous);
   const current = snapshotOf(previous.envView());
   const untested = where(all, (own, [, to]) => {
-    const path = renamedPath(own, names);
+    const path = renamedPath(imagePaths(own)[0]!, names);
     if (equalLeaves(current.get(path) ?? null, to)) return rolling.get(path) === 'failed';
     const published = ledgerOf(previous.envView()).active.findLast(
       ({ change }) => change.fields.has(path) && equalLeaves(change.fields.get(path)![1], to),
@@ -64,7 +66,7 @@ function neverHad(node: NodeApi, fields: Fields): Fields {
   strike((path) => snapshotOf(view).get(path) ?? null);
   const { active, sites } = ledgerOf(view);
   for (const { change, kept } of open.size === 0 ? [] : active) {
-    const own = renamed(change.fields, sites);
+    const own = localFields(view, change.fields, sites);
     strike((path) => (kept.includes(path) ? undefined : own.get(path)?.[1]));
   }
   for (const edit of recentEdits(node)) {

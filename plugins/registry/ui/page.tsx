@@ -1,7 +1,7 @@
 /** The Images view: the images that the cluster stores, and how to push one. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
-import type { ImageRow } from '../../../daemon/answers/image.ts';
+import type { ListedImage } from '../../../daemon/answers/image.ts';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
@@ -25,7 +25,7 @@ export default function Images() {
         </pre>
       </Card>
       <section class="card">
-        <Table label="Images" rows={images.data} by="reference" empty={noImages}>
+        <Table label="Images" rows={images.data} by={['reference', 'manifest']} empty={noImages}>
           {imageCells}
         </Table>
       </section>
@@ -33,7 +33,7 @@ export default function Images() {
   );
 }
 
-function imageCells({ reference, imageId, platform, sizeBytes }: ImageRow) {
+function imageCells({ reference, imageId, platform, sizeBytes, projects = [] }: ListedImage) {
   const action: Action = {
     title: `Remove ${reference}`,
     call: 'image/rm',
@@ -43,5 +43,12 @@ function imageCells({ reference, imageId, platform, sizeBytes }: ImageRow) {
   };
   const remove = <ActionButton of={action} aria-label={action.title} />;
   const id = <code>{imageId.slice(7, 19)}</code>;
-  return { Name: reference, ID: id, Platform: platform, Size: size(sizeBytes), Actions: remove };
+  return {
+    Name: reference,
+    ID: id,
+    Projects: projects.join(', '),
+    Platform: platform,
+    Size: size(sizeBytes),
+    Actions: remove,
+  };
 }

@@ -14,6 +14,7 @@ import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { firstRoleName } from '../../../daemon/operations/hosts/first-role.ts';
 import { pushImage } from '../../../daemon/operations/images/image.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { versionsOf } from '../../../crdt/stored-images.ts';
 
 type Given = ParamsOf<(typeof commands)['site add']>;
 type ServiceOptions = Partial<Given> & { readonly image: string };
@@ -62,7 +63,7 @@ async function hintsOf(
   context: OperationContext,
   { image, port }: ServiceOptions,
 ): Promise<ImageHints> {
-  const held = nodeOf(context).envView().images.get(image);
+  const [held] = versionsOf(image, nodeOf(context).envView().images);
   const bare = { ports: held?.ports ?? [], volumes: [], labels: {} };
   try {
     const local = (await context.runtime?.imageHints(image)) ?? null;

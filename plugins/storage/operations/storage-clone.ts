@@ -30,6 +30,7 @@ import { runOn } from '../../../daemon/operations/find-host.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { clonedImagePuts } from '../../../daemon/operations/images/image-records.ts';
 
 type Given = ParamsOf<(typeof commands)['storage clone']>;
 
@@ -60,9 +61,12 @@ export function cloneOperation(tools: HostTools): Operation {
       message: `create storage ${project}`,
       puts: creationPuts('storage', id, spec),
     };
-    const servicePuts = scratchServices(users, source, project).flatMap((service) =>
-      creationPuts('service', idOf('service', service.name), service),
-    );
+    const servicePuts = [
+      ...clonedImagePuts(node, users, project),
+      ...scratchServices(users, source, project).flatMap((service) =>
+        creationPuts('service', idOf('service', service.name), service),
+      ),
+    ];
     // Check the whole change first, so that a missing permission or an invalid service leaves nothing behind.
     const whole = { ...create, puts: [...create.puts, ...servicePuts] };
     await editAndPlan(context, { ...spread, dryRun: true }, whole);

@@ -13,6 +13,7 @@ import { recordPuts, sourcePut } from '../../../plugins/git/schema.ts';
 import { Chained } from '../../page/chained.ts';
 import { cli } from '../promotion/fixture.ts';
 import { localVariables } from '../../../crdt/file/project-origin.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 let chain: Chained;
 let dir: string;
@@ -205,11 +206,11 @@ test('restores the content of images and mounted files, or refuses if it is gone
   await expect(rollBack(first)).rejects.toThrow('still has a mounted file of shop-web');
   stored.add(file);
   await rollBack(first);
-  expect(chain.view().images.get('demo/web:1')?.manifest).toBe(image);
+  expect(imageOf(service(), chain.view().images)?.manifest).toBe(image);
   expect(service().carries).toEqual({ '/etc/app.conf': file });
   stored.add('c'.repeat(64)).add('d'.repeat(64));
   await rollBack(second);
-  expect(chain.view().images.get('demo/web:1')?.manifest).toBe('c'.repeat(64));
+  expect(imageOf(service(), chain.view().images)?.manifest).toBe('c'.repeat(64));
 });
 
 test('shows the commit, restores a pinned digest and pauses deployments from Git', async () => {

@@ -67,6 +67,8 @@ test.each<[string, LeafPut[]]>([
   ['use service blog-db', site('a.shop.test', { '/service': 'blog-db' })],
   ['use port 443', site(':443')],
   ['replace image postgres:17', put('settings', { '/images/postgres:17': image })],
+  ['replace image redis:7 of blog', put('settings', { '/images/redis:7 in blog': image })],
+  ['replace image redis:7 of blog', put('settings', { '/pushed/redis:7 in blog': true })],
   ['replace image blog-next', put('settings', { '/images/blog-next': image })],
   ['/grants/shop/port/80', put('settings', { '/grants/shop/port/80': true })],
   ['/deployments/blog', put('settings', { '/deployments/blog/paused': 'yes' })],
