@@ -35,6 +35,14 @@ export interface Disk {
   readonly writes: readonly string[];
 }
 
+export interface ContainerState {
+  readonly id: string;
+  readonly service: string;
+  readonly imageId: string;
+  readonly isRunning: boolean;
+  readonly startedAt: string;
+}
+
 export interface Cluster {
   /** Whether `jump` and the simulated extras work. Real test hosts share the clock of their machine. */
   readonly canJump: boolean;
@@ -54,6 +62,8 @@ export interface Cluster {
   shell?(host: string, script: string): Promise<CommandResult>;
   /** Moves the tag of the projects' image to a new build. It needs the extra `registry`. */
   publishImage(edits?: readonly Edit[]): Promise<void>;
+  /** Moves the tag in a host's engine to the latest build, as a local build does. It needs the extra `sharing`. */
+  pullImage(host: string): Promise<void>;
   /** Adds a commit with these files of `shop` to its repository. Only simulated hosts have one. */
   pushCommit?(files: Readonly<Record<string, string>>): void;
   /** Returns the host that deploys from Git and updates images, as the first of these hosts sees it. Only simulated hosts can tell. */
@@ -70,6 +80,8 @@ export interface Cluster {
   slowDown?(): void;
   /** Sends a write, or only reads if it is null, to a project's database through a host. Null if nothing responds. */
   request(host: string, project: Project, write: string | null): Promise<Reply | null>;
+  /** Lists the containers in the engine of a host that is on. */
+  containers(host: string): Promise<readonly ContainerState[]>;
   /** Reads a host's disk, even while the host is off. */
   readDisk(host: string): Promise<Disk>;
   /** Describes the Trellis processes that have crashed. */

@@ -1,12 +1,12 @@
 /** The commands that the explorer generates. `exemptions.ts` lists the other commands that change something. */
-import { gitArgs, releases, repositoryArgs, tokenArgs } from './extras.ts';
-import { composePath, dataPath, logName } from './projects.ts';
+import { gitArgs, overrides, releases, repositoryArgs, tokenArgs } from './extras.ts';
+import { composePath, dataPath, domain, logName, type Project } from './projects.ts';
 import { rentedHost, role, type Extra } from './setup.ts';
 import type { CommandStep, Step } from './steps.ts';
 
 /** Randomly chosen values for a command's arguments. */
 export interface Choices {
-  readonly project: 'shop' | 'blog';
+  readonly project: Project['name'];
   /** A member of the project's environment. */
   readonly host: string;
   /** A member that is off, if there is one. */
@@ -173,6 +173,41 @@ const gitCommands: Group = {
   'token rm': { weight: 1, args: () => 'git-prod-shop' },
 };
 
+/** The commands for one of several projects that share a tag, a network and a domain. */
+const sharingCommands: Group = {
+  apply: {
+    weight: 10,
+    args: ({ project, pick }) =>
+      `-f ${composePath({ name: project })} ${pick('--prune', ...Object.keys(overrides).map((file) => `-f /root/${project}/${file}.yaml`))}`,
+  },
+  'site add': {
+    weight: 3,
+    args: ({ project, pick }) =>
+      `${pick(domain, `${domain}/blog`, `${domain}/${project}-admin`, `other.test --alias ${domain}`)} --service ${project}-web --port 80 --tls off --no-wait`,
+  },
+  'image update': { weight: 6, before: { kind: 'publish image', edits: [] }, args: ofUpdate },
+  'project rollback': {
+    weight: 6,
+    args: ({ project, pick }) => `${project} ${pick('', '--with-data', '--to FIRST')}`,
+  },
+  'storage snapshot': { weight: 2, args: ({ project, pick }) => `${project} ${pick('a', 'b')}` },
+  'storage rollback': snapshotCommands['storage rollback']!,
+  down: { weight: 3, args: ofProject },
+  'project stop': { weight: 2, args: ofProject },
+  'project start': otherCommands['project start']!,
+  'project restart': otherCommands['project restart']!,
+  'project move': serviceCommands['project move']!,
+  'service update': otherCommands['service update']!,
+  'project set-variables': {
+    weight: 4,
+    args: ({ project, pick }) =>
+      `${project} ${pick('MODE=one file', 'MODE=two secret', 'STORED=one', 'DB_PASSWORD=explorer')}`,
+  },
+  'secret put': { weight: 2, args: ofSecret },
+  'secret rollback': { weight: 1, args: ofSecret },
+  'project fork': { ...forkCommands['project fork']!, weight: 3 },
+};
+
 /** The commands for each extra of a cluster. */
 export const extraCommands: Readonly<Record<Extra, Group>> = {
   backups: {
@@ -232,6 +267,8 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     },
     'project rollback': otherCommands['project rollback']!,
   },
+  sharing: sharingCommands,
+  level9: { 'env set': { weight: 1, args: () => 'level 10' } },
   adopted: {
     eject: { weight: 1, isOnPrimary: true, args: ({ project }) => `${project} EXPORT` },
     cp: {

@@ -12,9 +12,11 @@ import { mayRun, runCommand } from './run-command.ts';
 import { Run } from './run.ts';
 import { checkSettings } from './settings.ts';
 import {
+  hasRegistry,
   hostsOf,
   isAdopted,
   isOnVolume,
+  rangeExtras,
   realExtras,
   rentedHost,
   simulatedExtras,
@@ -31,7 +33,7 @@ import {
   type StepSource,
 } from './steps.ts';
 import { checkStatus } from './truth.ts';
-import { editFiles, publishImage, pushCommit } from './versions.ts';
+import { editFiles, publishImage, pullImage, pushCommit } from './versions.ts';
 import { checkWitness } from './witness.ts';
 import { hostsWithAllWrites, findCopies } from './copies.ts';
 import { checkForks } from './forks.ts';
@@ -42,6 +44,8 @@ export interface Exploration {
   readonly violation: { readonly check: Violation['check']; readonly message: string } | null;
   /** The number of acknowledged writes, and of those that were lost under a loss record. */
   readonly writes: { readonly acknowledged: number; readonly lost: number };
+  /** How often the Neighbors check compared a project. */
+  readonly comparisons: number;
 }
 
 /** How long a fault or a command can take to interrupt a service. */
@@ -78,6 +82,9 @@ export async function explore(
     }
     await Promise.all(run.background);
     const commands = steps.filter((step) => step.kind === 'command');
+    await run.neighbors.check();
+    // The recovery changes any project, and never ends.
+    run.neighbors.disturb();
     await checkRecovery(run, commands);
     await checkDeployments(run);
     await checkSettings(run);
@@ -93,7 +100,7 @@ export async function explore(
   const sum = (key: keyof Exploration['writes']): number =>
     run.clients.reduce((total, { writes }) => total + writes.counts[key], 0);
   const writes = { acknowledged: sum('acknowledged'), lost: sum('lost') };
-  return { sequence: { setup, steps }, violation, writes };
+  return { sequence: { setup, steps }, violation, writes, comparisons: run.neighbors.comparisons };
 }
 
 /** Formats a failed exploration as an entry of `sequences.txt`. */
@@ -105,7 +112,9 @@ export function formatFailure(name: string, { violation, sequence }: Exploration
 /** Creates the cluster, and waits until every project has its first write in all of its copies. */
 export async function deploy(run: Run): Promise<void> {
   const { operator, state } = run;
-  const unavailable = state.canJump ? realExtras : [...simulatedExtras, 'pushes', ...workloads];
+  const unavailable = state.canJump
+    ? realExtras
+    : [...simulatedExtras, ...rangeExtras, ...workloads];
   const wanted: readonly string[] = [
     ...state.setup.extras,
     ...state.setup.projects.flatMap((one) => one.features),
@@ -116,7 +125,7 @@ export async function deploy(run: Run): Promise<void> {
       'Setup',
       `only ${state.canJump ? 'real' : 'simulated'} hosts have ${missing}`,
     );
-  if (state.setup.extras.includes('registry')) await run.cluster.publishImage();
+  if (hasRegistry(state.setup)) await run.cluster.publishImage();
   pushCommit(run, []);
   await operator.createCluster();
   for (const client of run.clients)
@@ -157,10 +166,16 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
     await run.wait(step.seconds * 1_000);
     await findQuarantined(run);
     await findCopies(run);
+    await run.neighbors.check();
     return true;
   }
-  if (step.kind === 'check status') return await checkStatus(run).then(() => true);
-  if (step.kind === 'check protection') return await checkProtection(run).then(() => true);
+  if (step.kind === 'check status' || step.kind === 'check protection') {
+    await run.neighbors.during(() =>
+      (step.kind === 'check status' ? checkStatus : checkProtection)(run),
+    );
+    return true;
+  }
+  if (step.kind === 'docker pull') return await pullImage(run, step.host);
   state.hasOtherVersions ||= 'edits' in step;
   if (step.kind === 'publish image') return await publishImage(run, step.edits);
   if (step.kind === 'edit') return editFiles(run, run.clients[0]!, step.edits);
@@ -172,7 +187,7 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
   }
   run.unsettledUntilMs = Number.POSITIVE_INFINITY;
   try {
-    return await change();
+    return await run.neighbors.during(change);
   } finally {
     run.changedMs = cluster.nowMs();
     run.unsettledUntilMs = run.changedMs + faultEffectMs;

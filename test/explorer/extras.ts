@@ -1,4 +1,5 @@
 /** The files, commands and Compose settings with which the operator sets up the extras of a cluster. */
+import { domain, image, webSite } from './projects.ts';
 import { layouts, type Extra, type Setup } from './setup.ts';
 
 interface Preparation {
@@ -39,6 +40,14 @@ const repository: Preparation = {
   ],
 };
 
+/** The files that the extra `sharing` adds to each project, for a second `-f`. */
+export const overrides = {
+  worker: { services: { worker: { image, restart: 'unless-stopped', stop_grace_period: '3s' } } },
+  domain: { 'x-trellis': { sites: { [domain]: webSite } } },
+  path: { 'x-trellis': { sites: { [`${domain}/blog`]: webSite } } },
+  alias: { 'x-trellis': { sites: { 'other.test': { ...webSite, aliases: [domain] } } } },
+};
+
 const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
   backups: () => ({
     ...repository,
@@ -55,6 +64,17 @@ const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
     laterCommands: [grant, `token create ${tokenArgs}`],
   }),
   registry: () => ({}),
+  sharing: ({ projects }) => ({
+    files: Object.fromEntries(
+      projects.flatMap(({ name }) =>
+        Object.entries(overrides).map(([file, content]) => [
+          `/root/${name}/${file}.yaml`,
+          JSON.stringify(content),
+        ]),
+      ),
+    ),
+  }),
+  level9: () => ({}),
   adopted: () => ({}),
   iscsi: ({ layout }) => ({
     commands: Array.from(

@@ -18,6 +18,7 @@ import {
 } from './commands.ts';
 import { chooseWorkload, deployVersion, isDeploymentSeed } from './deployment-steps.ts';
 import { isPossible } from './faults.ts';
+import { commandEffectMs, faultEffectMs } from './neighbors.ts';
 import { features, type Feature, type Project } from './projects.ts';
 import {
   commonExtras,
@@ -27,6 +28,7 @@ import {
   type Extra,
   type Setup,
 } from './setup.ts';
+import { deployRebuild, isSharingSeed, sharingSetup } from './sharing-steps.ts';
 import type { HostState, State } from './state.ts';
 import type { HostAction, Step } from './steps.ts';
 import { isGrowthSeed, loseStandby, loseSite, changeCopies } from './growth-steps.ts';
@@ -86,6 +88,14 @@ export class Generator {
   constructor(seed: number, { isSimulated = false } = {}) {
     const random = new SimRandom(`explorer/${seed}`);
     this.#random = random;
+    if (isSharingSeed(seed)) {
+      this.setup = sharingSetup(seed, random, isSimulated);
+      this.#kinds = this.#sharingKinds();
+      this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
+      this.#ending = [];
+      if (seed % 4 !== 0) this.#queue.push({ kind: 'slow down' });
+      return;
+    }
     const isDeploying = isSimulated && isDeploymentSeed(seed);
     const isGrowing = isGrowthSeed(seed);
     const usual = isGrowing && seed % 5 !== 1 ? undefined : extraOf(seed, isSimulated);
@@ -158,9 +168,7 @@ export class Generator {
     // The first scheduled backup.
     if (extra === 'backups')
       this.#queue.push({ kind: 'jump', hours: 1 }, { kind: 'wait', seconds: 6 });
-    this.#kinds = [...always, ...sometimes].map((group) =>
-      random.pick(group.flatMap(([weight, kind]) => Array.from({ length: weight }, () => kind))),
-    );
+    this.#kinds = [...always, ...sometimes].map((group) => this.#pick(group));
   }
 
   next(state: State): Step | null {
@@ -173,7 +181,7 @@ export class Generator {
       if (steps.length === 0) continue;
       this.#left--;
       this.#queue.push(...steps);
-      if (random.chance(0.5))
+      if (!this.setup.extras.includes('sharing') && random.chance(0.5))
         this.#queue.push({ kind: 'wait', seconds: random.pick(pauseSeconds) });
       if (this.#left === 0) this.#queue.push(...this.#ending);
     }
@@ -181,6 +189,40 @@ export class Generator {
     if (typeof next !== 'function') return next;
     this.#queue.unshift(...next(state));
     return this.next(state);
+  }
+
+  #pick(group: readonly (readonly [weight: number, Kind])[]): Kind {
+    return this.#random.pick(
+      group.flatMap(([weight, kind]) => Array.from({ length: weight }, () => kind)),
+    );
+  }
+
+  /** Most of these steps are followed by a pause after which the Neighbors check can attribute changes again. */
+  #sharingKinds(): readonly Kind[] {
+    const [random, { extras }] = [this.#random, this.setup];
+    const paused =
+      (kind: Kind, effectMs: number): Kind =>
+      (state, project) => {
+        const steps = kind(state, project);
+        const last = steps.at(-1);
+        const isConcurrent =
+          typeof last === 'object' && 'isBackground' in last && last.isBackground;
+        if (last === undefined || (this.#left > 1 && (isConcurrent || random.chance(0.15))))
+          return steps;
+        return [...steps, { kind: 'wait', seconds: effectMs / 1_000 }];
+      };
+    const own = this.#commands(extraCommands.sharing);
+    const commands = [
+      (state, project) => deployRebuild(state, project, random),
+      ...[own, own, own].map((group) => this.#pick(group)),
+      ...extras.slice(1).map((extra) => this.#pick(this.#commands(extraCommands[extra]))),
+    ] satisfies Kind[];
+    if (extras.includes('backups')) this.#queue.push(commandOn({ name: 'h1' }, 'backup run shop'));
+    const faults = [...this.#faults(), ...this.#engineFaults()];
+    return [
+      ...commands.map((kind) => paused(kind, commandEffectMs)),
+      ...(random.chance(0.3) ? [paused(this.#pick(faults), faultEffectMs)] : []),
+    ];
   }
 
   #faults(): readonly (readonly [weight: number, Kind])[] {
@@ -413,7 +455,7 @@ function extraOf(seed: number, isSimulated: boolean): Extra | undefined {
   return undefined;
 }
 
-function commandOn({ name }: HostState, line: string): Step {
+function commandOn({ name }: Pick<HostState, 'name'>, line: string): Step {
   return { kind: 'command', host: name, line, isBackground: false };
 }
 

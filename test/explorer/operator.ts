@@ -4,6 +4,7 @@ import { preparationOf } from './extras.ts';
 import type { Edit } from './edits.ts';
 import { composePath, filesOf, type Project } from './projects.ts';
 import {
+  hasRegistry,
   hostsOf,
   isAdopted,
   isOnVolume,
@@ -98,7 +99,7 @@ export class Operator {
       return (await this.voters('h1')).length >= (count < 3 ? 1 : 3);
     });
     for (const line of preparationOf(setup).commands) await this.must('h1', `${line} --yes`);
-    const images = setup.extras.includes('registry') ? '--pull' : '--no-push';
+    const images = hasRegistry(setup) ? '--pull' : '--no-push';
     for (const project of setup.projects.filter((one) => !isAdopted(setup, one))) {
       const [host] = this.#state.members(this.#state.envOf(project));
       await this.must(host!.name, `apply -f ${composePath(project)} ${images} --yes`);

@@ -14,10 +14,20 @@ export const features = [
 ] as const;
 /** The features that only simulated hosts have. The first three replace the named volume of the database. */
 export const workloads = ['writable-file', 'image-volume', 'no-volume', 'migration'] as const;
-export type Feature = (typeof features)[number] | (typeof workloads)[number];
+/**
+ * The features that tie projects together.
+ * - `shared-domain`: `shop` has `domain`, and any other project a path of it.
+ * - `uses-shop`: the project joins the network of `shop`, and keeps data in that database too.
+ */
+export const ties = ['shared-domain', 'uses-shop'] as const;
+export const allFeatures = [...features, ...workloads, ...ties] as const;
+export type Feature = (typeof allFeatures)[number];
+
+export const projectNames = ['shop', 'blog', 'wiki'] as const;
+export const domain = 'example.test';
 
 export interface Project {
-  readonly name: 'shop' | 'blog';
+  readonly name: (typeof projectNames)[number];
   readonly features: readonly Feature[];
 }
 
@@ -32,6 +42,9 @@ export const logName = 'writes';
 /** A file that tells the database on which host it runs. */
 export const hostFile = '/etc/hostname';
 
+/** Without TLS, no host orders a certificate. */
+export const webSite = { service: 'web', port: 80, tls: 'off' };
+
 const webFeatures: readonly Feature[] = [
   'replicas',
   'dependency',
@@ -39,10 +52,12 @@ const webFeatures: readonly Feature[] = [
   'second-volume',
   'proxy',
   'migration',
+  'shared-domain',
+  'uses-shop',
 ];
 
 export function portOf({ name }: Project): number {
-  return name === 'shop' ? 8090 : 8091;
+  return 8090 + projectNames.indexOf(name);
 }
 
 export function composePath({ name }: Pick<Project, 'name'>): string {
@@ -89,7 +104,8 @@ export function filesOf(
       },
     }),
     ...(has('second-volume') && { volumes: ['uploads:/uploads'] }),
-    ...(has('site') && { expose: [80] }),
+    ...((has('site') || has('shared-domain')) && { expose: [80] }),
+    ...(has('uses-shop') && { networks: ['default', 'shop'] }),
   };
   const proxy = { ...common, depends_on: { web: { condition: 'service_started', restart: true } } };
   const migrate = {
@@ -103,6 +119,14 @@ export function filesOf(
     depends_on: [database],
   };
   const hasWeb = webFeatures.some(has) && !edits.includes('removed-services');
+  const networks = {
+    ...(has('shared-network') && { shared: { name: 'shared' } }),
+    ...(has('uses-shop') && { shop: { name: 'shop_default', external: true } }),
+  };
+  const sites = {
+    ...(has('site') && { [`:${portOf(project) + 100}`]: { service: 'web', port: 80 } }),
+    ...(has('shared-domain') && { [name === 'shop' ? domain : `${domain}/${name}`]: webSite }),
+  };
   const compose = {
     services: {
       [database]: db,
@@ -113,7 +137,7 @@ export function filesOf(
         worker: { ...common, environment: { EXIT_AFTER: '15' } },
       }),
     },
-    ...(has('shared-network') && { networks: { shared: { name: 'shared' } } }),
+    ...(Object.keys(networks).length > 0 && { networks }),
     volumes: {
       ...(volume !== null && { [volume]: null }),
       ...(has('second-volume') && { uploads: null }),
@@ -125,10 +149,7 @@ export function filesOf(
       ...(edits.includes('all-standbys') && { copies: 'all' }),
       ...(edits.includes('no-standbys') && { copies: 0 }),
       paths: { [hostFile]: 'local' },
-      ...(hasWeb &&
-        has('site') && {
-          sites: { [`:${portOf(project) + 100}`]: { service: 'web', port: 80 } },
-        }),
+      ...(hasWeb && Object.keys(sites).length > 0 && { sites }),
     },
   };
   return {

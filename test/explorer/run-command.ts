@@ -5,6 +5,7 @@
 import { commands } from '../../daemon/commands/table.ts';
 import { checkExport } from './adoption.ts';
 import type { CommandResult } from './cluster.ts';
+import { isTypedIn } from './neighbors.ts';
 import { inputOf, outputOf, variableForm } from './operator.ts';
 import { planRestore } from './restore.ts';
 import type { Run } from './run.ts';
@@ -51,8 +52,13 @@ export function mayRun({ state }: Run, host: HostState, line: string): boolean {
   return (host.isMember || (host.isRemoved && ended === host)) && host.hasDaemon;
 }
 
+interface Preview {
+  readonly text: string;
+  readonly hasSucceeded: boolean;
+}
+
 /** Returns what the operator sees before they decide, or null if the command has no preview. */
-async function previewOf(run: Run, host: string, line: string): Promise<string | null> {
+async function previewOf(run: Run, host: string, line: string): Promise<Preview | null> {
   const { operator, cluster } = run;
   const definition = definitionOf(line);
   const hasDryRun = definition?.flags?.some(({ name }) => name === 'dry-run') === true;
@@ -61,10 +67,12 @@ async function previewOf(run: Run, host: string, line: string): Promise<string |
     // A failover can end between the refusal and the command. The operator has then chosen the project that they typed.
     const isTransient =
       result.code !== 0 && replacesData.test(line) && cluster.nowMs() < run.unsettledUntilMs;
-    return isTransient ? `${line}\n${outputOf(result)}` : outputOf(result);
+    const text = isTransient ? `${line}\n${outputOf(result)}` : outputOf(result);
+    return { text, hasSucceeded: result.code === 0 };
   }
   if (!line.startsWith('leave')) return null;
-  return outputOf(await operator.run(host, line.replace(' --yes', '')));
+  const text = outputOf(await operator.run(host, line.replace(' --yes', '')));
+  return { text, hasSucceeded: true };
 }
 
 /** Runs a command. The word EXPORT in it stands for a new path, which must get the project's writes. */
@@ -89,14 +97,20 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
 async function runPreviewed(run: Run, host: HostState, line: string): Promise<CommandResult> {
   const { cluster, state, operator } = run;
   const clients = run.clients.filter(({ project }) => state.envOf(project) === host.env);
-  const preview = await previewOf(run, host.name, line);
+  const watched = await run.neighbors.begin(line);
+  const { text: preview = null, hasSucceeded = false } =
+    (await previewOf(run, host.name, line)) ?? {};
+  if (hasSucceeded) watched.previewed(preview!);
   const named = clients.filter(({ project }) => preview?.includes(project.name));
   const restore = await planRestore(run, host.name, line);
   const startMs = cluster.nowMs();
   const settledUntilMs = run.unsettledUntilMs;
   const steady = clients.filter(({ isServed }) => isServed && startMs >= settledUntilMs);
+  // The dry run of a command for one project names its users, whose own data must stay.
+  const typed = clients.filter(({ project }) => isTypedIn(line, project.name));
+  const affected = named.filter((client) => typed.length === 0 || typed.includes(client));
   const consents = replacesData.test(line)
-    ? named.map(({ writes }) => writes.consent(restore?.lostFromMs))
+    ? affected.map(({ writes }) => writes.consent(restore?.lostFromMs))
     : [];
 
   const isForcedOut = deletesData.test(line) && (removedBy(line) || host.name) === rentedHost;
@@ -118,6 +132,7 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
   const result = host.hasDaemon
     ? await operator.run(host.name, restore?.line ?? line, input)
     : notRun;
+  watched.end(result.code === 0);
   for (const end of confirmations) end(`${preview ?? ''}\n${outputOf(result)}`);
   const mayHaveActed =
     result.code === 0 || unfinishedCodes.includes(result.code) || !host.hasDaemon;
@@ -139,6 +154,7 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
 
   await run.wait(effectMs);
   if (result.code === 0) await restore?.check(outputOf(result));
+  await run.neighbors.check();
   const isOnlyCause = run.unsettledUntilMs === settledUntilMs && run.background.size === 0;
   const surprised = steady.find(
     (client) =>

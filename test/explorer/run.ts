@@ -1,6 +1,8 @@
 /** What the steps and checks of one sequence share. */
+import { observe } from './belongings.ts';
 import { Client } from './client.ts';
 import type { Cluster } from './cluster.ts';
+import { Neighbors } from './neighbors.ts';
 import { Operator } from './operator.ts';
 import { rentedHost, type Setup } from './setup.ts';
 import { State, Violation } from './state.ts';
@@ -10,6 +12,7 @@ export class Run {
   readonly state: State;
   readonly operator: Operator;
   readonly clients: readonly Client[];
+  readonly neighbors: Neighbors;
   readonly print: (line: string) => void;
   /** The commands that run in the background. */
   readonly background = new Set<Promise<unknown>>();
@@ -24,6 +27,11 @@ export class Run {
     this.state = new State(setup, cluster.canJump);
     this.operator = new Operator(cluster, this.state, print);
     this.clients = setup.projects.map((project) => new Client(cluster, this.state, project));
+    this.neighbors = new Neighbors(
+      setup.projects.map(({ name }) => name),
+      { nowMs: () => cluster.nowMs(), observe: (projects) => observe(this, projects) },
+      setup.extras.includes('level9'),
+    );
   }
 
   /** Waits, but throws as soon as a check has failed. */

@@ -44,8 +44,20 @@ export const simulatedExtras = ['backups', 'upgrade', 'provider', 'iscsi', 'git'
 export const commonExtras = ['token', 'registry'] as const;
 /** With `adopted`, `shop` begins under Docker Compose, which only real hosts have. */
 export const realExtras = ['adopted'] as const;
-/** With `pushes`, `shop` follows a repository that changes only in the step `push`. Only simulated clusters have it. */
-export const extras = [...simulatedExtras, ...commonExtras, ...realExtras, 'pushes'] as const;
+/**
+ * What only the simulated seeds of some ranges have.
+ * - `pushes`: `shop` follows a repository that changes only in the step `push`.
+ * - `level9`: the environment begins at feature level 9.
+ */
+export const rangeExtras = ['pushes', 'level9'] as const;
+/** `sharing` is `registry` with images that the cluster stores, and with files that take another project's domain. */
+export const extras = [
+  ...simulatedExtras,
+  ...commonExtras,
+  ...realExtras,
+  'sharing',
+  ...rangeExtras,
+] as const;
 export type Extra = (typeof extras)[number];
 
 /** How storage is replicated at first. With `rsync`, the Compose files ask for that. */
@@ -89,6 +101,10 @@ export function hostCountOf(setup: Setup): number {
 
 export function envOf({ hasStaging }: Setup, { name }: Project): string {
   return hasStaging && name === 'blog' ? 'staging' : 'prod';
+}
+
+export function hasRegistry({ extras: chosen }: Setup): boolean {
+  return chosen.includes('registry') || chosen.includes('sharing');
 }
 
 export function isOnVolume(setup: Setup, { name }: Project): boolean {

@@ -35,8 +35,10 @@ export async function shrink(
 
 const simplifications: readonly ((setup: Setup) => Partial<Setup>)[] = [
   ({ projects }) => ({ hasStaging: false, projects: projects.slice(0, 1) }),
+  ({ projects }) => ({ projects: projects.slice(0, 2) }),
   ({ projects }) => ({ projects: projects.map(({ name }) => ({ name, features: [] })) }),
   () => ({ extras: [] }),
+  ({ extras }) => ({ extras: extras.slice(0, 1) }),
   () => ({ method: 'btrfs' }),
   ({ layout }) => (layouts[layout].data > 3 ? { layout: 'three' } : {}),
 ];

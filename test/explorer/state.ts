@@ -105,6 +105,7 @@ export class Violation extends Error {
     | 'Advice'
     | 'Protection'
     | 'Preview'
+    | 'Neighbors'
     | 'Recovery'
     | 'Witness'
     | 'Crash';

@@ -1,6 +1,6 @@
 /** The steps of a sequence, and their text form, which the explorer prints and `sequences.txt` stores. */
 import { isEdit, type Edit } from './edits.ts';
-import { features, workloads, type Feature, type Project } from './projects.ts';
+import { allFeatures, projectNames, type Feature, type Project } from './projects.ts';
 import { extras, layouts, methods, type Setup } from './setup.ts';
 import type { State } from './state.ts';
 
@@ -39,6 +39,8 @@ export type Step =
   | CommandStep
   | { readonly kind: 'host'; readonly host: string; readonly action: HostAction }
   | { readonly kind: 'join'; readonly host: string }
+  /** The host's tag moves to the latest build, which the next `apply` there deploys. */
+  | { readonly kind: 'docker pull'; readonly host: string }
   | { readonly kind: 'isolate'; readonly hosts: readonly string[] }
   | { readonly kind: 'wait'; readonly seconds: number }
   | { readonly kind: 'jump'; readonly hours: number }
@@ -79,7 +81,8 @@ export function formatStep(step: Step): string {
     case 'host':
       return `${step.host}: ${step.action}`;
     case 'join':
-      return `${step.host}: join`;
+    case 'docker pull':
+      return `${step.host}: ${step.kind}`;
     case 'isolate':
       return step.hosts.length === 0 ? 'heal network' : `isolate ${step.hosts.join(' ')}`;
     case 'wait':
@@ -118,7 +121,8 @@ function parseStep(text: string): Step {
   const [word, ...values] = text.split(' ');
   const action = hostActions.find((one) => one === rest);
   if (host !== undefined && action !== undefined) return { kind: 'host', host, action };
-  if (host !== undefined && rest === 'join') return { kind: 'join', host };
+  if (host !== undefined && (rest === 'join' || rest === 'docker pull'))
+    return { kind: rest, host };
   if (host !== undefined && rest.startsWith('trellis ')) {
     const [command = '', outcome, pattern = ''] = rest.split(/ -> (ok|fails) ?/);
     const expected = outcome !== undefined && { expected: { outcome, pattern } };
@@ -154,11 +158,10 @@ function parseStep(text: string): Step {
 }
 
 function parseProject(text: string): Project {
-  const [, name, ...given] = text.split(' ');
-  const isFeature = (word: string): word is Feature =>
-    [...features, ...workloads].some((one) => one === word);
-  if ((name !== 'shop' && name !== 'blog') || !given.every(isFeature))
-    throw new Error(`invalid project: ${text}`);
+  const [, word, ...given] = text.split(' ');
+  const name = projectNames.find((one) => one === word);
+  const isFeature = (one: string): one is Feature => allFeatures.some((known) => known === one);
+  if (name === undefined || !given.every(isFeature)) throw new Error(`invalid project: ${text}`);
   return { name, features: given };
 }
 

@@ -3,6 +3,7 @@ import { mayBeUndone, type Edit } from './edits.ts';
 import type { Client } from './client.ts';
 import { composePath } from './projects.ts';
 import type { Run } from './run.ts';
+import { hasRegistry } from './setup.ts';
 
 /** Changes the files on every host, as if the operator had one working copy. */
 export function editFiles(
@@ -34,11 +35,17 @@ export function pushCommit(run: Run, edits: readonly Edit[]): boolean {
 
 export async function publishImage(run: Run, edits: readonly Edit[]): Promise<boolean> {
   const { state, cluster, clients } = run;
-  if (!state.setup.extras.includes('registry') || (edits.length > 0 && !state.canJump))
-    return false;
+  if (!hasRegistry(state.setup) || (edits.length > 0 && !state.canJump)) return false;
   state.hasEditedImage ||= edits.length > 0;
   for (const { identity } of clients) identity.noteRequest(cluster.nowMs());
   await cluster.publishImage(edits);
+  return true;
+}
+
+export async function pullImage({ state, cluster }: Run, host: string): Promise<boolean> {
+  const { isOn = false, isDiskFull = false } = state.host(host) ?? {};
+  if (!state.setup.extras.includes('sharing') || !isOn || isDiskFull) return false;
+  await cluster.pullImage(host);
   return true;
 }
 

@@ -14,6 +14,7 @@ const known = [
   'simulated-sequences.txt',
   'deployment-sequences.txt',
   'growth-sequences.txt',
+  'sharing-sequences.txt',
 ].flatMap((name) =>
   parseSequences(readFileSync(new URL(`../explorer/${name}`, import.meta.url), 'utf8')),
 );
@@ -29,6 +30,8 @@ async function expectToPass(job: Job): Promise<void> {
   const result = await thread.run(job);
   expect(result.violation, formatFailure('the explorer', result)).toBeNull();
   expect(result.writes.acknowledged).toBeGreaterThan(0);
+  if (typeof job.run !== 'number' && job.run.setup.extras.includes('sharing'))
+    expect(result.comparisons, 'comparisons of the Neighbors check').toBeGreaterThan(0);
 }
 
 describe('the explorer', { timeout: 300_000 }, () => {

@@ -7,6 +7,7 @@ import type {
   HostProcess,
   LocalHost,
 } from '../../bootstrap/local-cluster/local-host.ts';
+import { label } from '../../plugins/docker/labels.ts';
 import { eventually, measureFor } from '../await.ts';
 import {
   brokenPluginPath,
@@ -15,6 +16,7 @@ import {
   socketPath,
   type Cluster,
   type CommandResult,
+  type ContainerState,
   type Disk,
   type Reply,
 } from '../explorer/cluster.ts';
@@ -140,6 +142,28 @@ export class RealCluster implements Cluster {
     await host.startEngine();
     await makeWriter(host, reference, ++this.#imageBuilds);
     await host.mustExec(['docker', 'push', reference]);
+  }
+
+  async pullImage(name: string): Promise<void> {
+    await this.#host(name).mustExec(['docker', 'pull', image]);
+  }
+
+  async containers(name: string): Promise<readonly ContainerState[]> {
+    const format = `{{.Id}} {{index .Config.Labels "${label.service}"}} {{.Image}} {{.State.Running}} {{.State.StartedAt}}`;
+    // The inspection fails for a container that was removed meanwhile, but still prints the others.
+    const { stdout } = await this.shell(
+      name,
+      `docker ps -aq --filter label=${label.service} | xargs -r docker inspect --format '${format}'`,
+    );
+    return [...stdout.matchAll(/^(\S+) (\S+) (\S+) (\S+) (\S+)$/gm)].map(
+      ([, id = '', service = '', imageId = '', running, startedAt = '']) => ({
+        id,
+        service,
+        imageId,
+        isRunning: running === 'true',
+        startedAt,
+      }),
+    );
   }
 
   async #exec(

@@ -2,15 +2,17 @@
  * A machine's container engine, which holds containers, networks and volumes in the form that Docker reports. A
  * container is a process that has its mounted directories open, and it runs unless its cgroup is frozen.
  */
-import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
 import type { Freezer } from '../../../daemon/guard/gates/freezer.ts';
 import { plannedExitOf, type PlannedExit, variableOf } from './container-program.ts';
 import { appendWrite, eraseWrites } from './database.ts';
+import { engineError } from './engine-error.ts';
 import type { Inode } from './file-system.ts';
+import { ImageStore } from './image-store.ts';
 import { SimProcess } from './kernel.ts';
 import type { Machine } from './machine.ts';
+import { digestOf } from './registry.ts';
 
 export interface Mount {
   readonly Type: string;
@@ -24,6 +26,7 @@ export interface Container {
   name: string;
   readonly options: ContainerCreateOptions;
   readonly mounts: readonly Mount[];
+  readonly imageId: string;
   readonly imageEdits: readonly string[];
   /** The endpoint settings, by network name. */
   readonly networks: Record<string, object>;
@@ -62,15 +65,6 @@ const backoffMs = { first: 100, max: 60_000, resetAfter: 10_000 };
 
 export const volumesDir = '/var/lib/docker/volumes';
 
-/** Creates an error as dockerode reports it. */
-export function engineError(statusCode: number, message: string): Error {
-  return Object.assign(new Error(message), { statusCode, json: { message } });
-}
-
-export function digestOf(text: string): string {
-  return hash('sha256', text);
-}
-
 export class ContainerEngine implements Freezer {
   readonly closing = { name: 'cgroup.freeze', value: '1' };
   readonly containers = new Map<string, Container>();
@@ -78,6 +72,8 @@ export class ContainerEngine implements Freezer {
   readonly volumes = new Map<string, Named>();
   /** The references of the pulled images, by image ID. */
   readonly images = new Map<string, string>();
+  /** Takes the place of `images` if the cluster stores images. */
+  readonly store: ImageStore | null;
   /** They get null when the engine exits. */
   readonly listeners = new Set<(event: EngineEvent | null) => void>();
   /** A stopping engine accepts no connections, but still serves those that are open. */
@@ -88,6 +84,7 @@ export class ContainerEngine implements Freezer {
 
   constructor(machine: Machine) {
     this.#machine = machine;
+    this.store = machine.kernel.storesImages ? new ImageStore(machine) : null;
   }
 
   boot(): void {
@@ -129,6 +126,7 @@ export class ContainerEngine implements Freezer {
     for (const one of this.containers.values()) if (one.process === null) this.remove(one);
     this.pruneNetworks();
     for (const name of this.volumes.keys()) if (!this.isVolumeUsed(name)) this.removeVolume(name);
+    for (const id of this.store?.prune() ?? []) this.#emit('image', 'delete', id);
     for (const [id, name] of this.images) {
       const isUsed = this.containers
         .values()
@@ -176,6 +174,7 @@ export class ContainerEngine implements Freezer {
 
   /** A tag keeps its image until it is pulled again. */
   imageIdOf(reference: string): string | undefined {
+    if (this.store !== null) return this.store.idOf(reference);
     const pulled = [...this.images].findLast(([, name]) => name === reference);
     return pulled?.[0] ?? /sha256:\w+$/.exec(reference)?.[0];
   }
@@ -195,12 +194,16 @@ export class ContainerEngine implements Freezer {
       throw engineError(409, `Conflict. The container name "/${name}" is already in use`);
     if (files.isFull) throw engineError(500, 'no space left on device');
     this.#assertSources(options.HostConfig?.Mounts ?? []);
+    const imageId = this.imageIdOf(options.Image ?? '') ?? '';
+    if (this.store !== null && imageId === '')
+      throw engineError(404, `No such image: ${options.Image}`);
     const container: Container = {
       id: Buffer.from(kernel.random.bytes(32)).toString('hex'),
       name,
       options,
       mounts: mountsOf(options),
-      imageEdits: kernel.imageEdits.get(this.imageIdOf(options.Image ?? '') ?? '') ?? [],
+      imageId,
+      imageEdits: kernel.imageEdits.get(imageId) ?? [],
       networks: { ...options.NetworkingConfig?.EndpointsConfig },
       networkIds: {},
       createdMs: kernel.wallMs,

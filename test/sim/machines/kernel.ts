@@ -40,6 +40,10 @@ export class Kernel {
   startSpacingMs = 0;
   /** How many builds the registry has had under each tag. It is 0 without the extra `registry`. */
   imageBuilds = 0;
+  /** Whether the engines have an `ImageStore`, so that the cluster stores images instead of pinning digests. */
+  storesImages = false;
+  /** The feature level of new environments, if it is not that of this release. */
+  initialLevel: number | null = null;
   /** The edits of the builds that have any, by digest. */
   readonly imageEdits = new Map<string, readonly string[]>();
   /** The files of each commit that was pushed. Without any, the repository changes by itself. */

@@ -29,6 +29,7 @@ const partial: Readonly<Record<string, string>> = {
   'crdt/codec.ts': 'codec.ts',
   'crdt/facts/topic.ts': 'fact-topic.ts',
   'crdt/facts/tunnel-fact.ts': 'tunnel-fact.ts',
+  'crdt/levels.ts': 'levels.ts',
   'daemon/api/create-api.ts': 'api.ts',
   'daemon/base/crypto.ts': 'signatures.ts',
   'daemon/guard/memory/volatile-store.ts': 'volatile-store.ts',

@@ -1,6 +1,7 @@
 /** The explorer's view of simulated machines. */
 import { hash } from 'node:crypto';
 import { posix } from 'node:path';
+import { label } from '../../../plugins/docker/labels.ts';
 import { defaultPoolDirectory } from '../../../plugins/storage-api.ts';
 import { deployerOf } from '../../../plugins/tokens/service.ts';
 import {
@@ -9,6 +10,7 @@ import {
   membershipPath,
   type Cluster,
   type CommandResult,
+  type ContainerState,
   type Disk,
   type Reply,
 } from '../../explorer/cluster.ts';
@@ -46,6 +48,8 @@ export class SimulatedCluster implements Cluster {
   ) {
     // The steps alone determine a run, so that a shrunk sequence needs no seed.
     this.kernel = new Kernel('machines', print);
+    this.kernel.storesImages = extras.includes('sharing');
+    if (extras.includes('level9')) this.kernel.initialLevel = 9;
     const machines = Array.from({ length: hostCount }, () => new Machine(this.kernel));
     if (extras.includes('provider')) machines.push(new Machine(this.kernel, rentedHost));
     for (const machine of machines) {
@@ -197,6 +201,22 @@ export class SimulatedCluster implements Cluster {
       edits: [...edits, ...container.imageEdits].filter(isEdit),
       ...(features.includes('secret') && { password: secret }),
     };
+  }
+
+  async pullImage(host: string): Promise<void> {
+    this.#machine(host).engine.store!.pull(image);
+  }
+
+  async containers(host: string): Promise<readonly ContainerState[]> {
+    return [...this.#machine(host).engine.containers.values()].map(
+      ({ id, options, imageId, process, startedMs }) => ({
+        id,
+        service: options.Labels?.[label.service] ?? '',
+        imageId,
+        isRunning: process !== null,
+        startedAt: new Date(startedMs).toISOString(),
+      }),
+    );
   }
 
   async readDisk(host: string): Promise<Disk> {

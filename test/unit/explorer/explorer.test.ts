@@ -160,6 +160,7 @@ h1: trellis leave --yes`;
         ? { check: 'Writes', message: '' }
         : null,
       writes: { acknowledged: 0, lost: 0 },
+      comparisons: 0,
     });
     const { sequence } = await shrink(await replay(parseSequence(text)), replay);
     expect(formatSequence(sequence).split('\n')).toEqual([

@@ -1,6 +1,7 @@
-/** Simulated hosts cannot exchange images, so with a registry they pin digests, as hosts of different architectures do. */
+/** Hosts that cannot exchange images pin the digests of a registry, as hosts of different architectures do. */
 import { current } from '../kernel.ts';
 
 export function haveMixedArchitectures(): boolean {
-  return current().kernel.imageBuilds > 0;
+  const { imageBuilds, storesImages } = current().kernel;
+  return imageBuilds > 0 && !storesImages;
 }

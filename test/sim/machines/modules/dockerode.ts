@@ -3,7 +3,8 @@ import { PassThrough, Readable } from 'node:stream';
 import type { ContainerCreateOptions } from 'dockerode';
 import { notesImage } from '../../../explorer/extras.ts';
 import { dataPath, movedDataPath, volumeImage } from '../../../explorer/projects.ts';
-import { engineError, type Container, type EngineEvent, type Named } from '../container-engine.ts';
+import type { Container, EngineEvent, Named } from '../container-engine.ts';
+import { engineError } from '../engine-error.ts';
 import { current, systemError } from '../kernel.ts';
 import { publishedDigest } from '../registry.ts';
 
@@ -49,6 +50,10 @@ function networksOf({ networks, networkIds, process }: Container): object {
   return { Networks: Object.fromEntries(endpoints) as object };
 }
 
+function reportedImageId({ imageId, options }: Container): string | undefined {
+  return current().kernel.storesImages ? imageId : options.Image;
+}
+
 function listed(container: Container): object {
   const { id, name, options, mounts, createdMs, exitCode } = container;
   const State = stateOf(container);
@@ -56,7 +61,7 @@ function listed(container: Container): object {
     Id: id,
     Names: [`/${name}`],
     Image: options.Image,
-    ImageID: options.Image,
+    ImageID: reportedImageId(container),
     Labels: options.Labels ?? {},
     Created: Math.floor(createdMs / 1_000),
     State,
@@ -73,7 +78,7 @@ function inspected(container: Container): object {
   return {
     Id: id,
     Name: `/${name}`,
-    Image: options.Image,
+    Image: reportedImageId(container),
     Created: new Date(container.createdMs).toISOString(),
     Config: options,
     HostConfig: options.HostConfig,
@@ -215,13 +220,16 @@ export default class Docker {
 
   pull(reference: string): Promise<Readable> {
     return this.#call(() => {
-      this.#engine.images.set(publishedDigest(reference), reference);
+      const { store, images } = this.#engine;
+      if (store === null) images.set(publishedDigest(reference), reference);
+      else store.pull(reference);
       return Readable.from([]);
     });
   }
 
   listImages(): Promise<object[]> {
-    return this.#call(() => [...this.#engine.images].map(([id, name]) => imageOf(id, name)));
+    const { store, images } = this.#engine;
+    return this.#call(() => store?.list() ?? [...images].map(([id, name]) => imageOf(id, name)));
   }
 
   getImage(reference: string): object {
@@ -232,9 +240,16 @@ export default class Docker {
       if (name === undefined) throw engineError(404, `No such image: ${reference}`);
       return imageOf(id, name);
     };
+    const { store } = this.#engine;
     return {
-      inspect: () => this.#call(inspect),
+      inspect: () => this.#call(() => store?.inspect(reference) ?? inspect()),
       distribution: () => this.#call(() => ({ Descriptor: { digest }, Platforms: platforms })),
+      ...(store !== null && {
+        tag: ({ repo, tag }: { readonly repo: string; readonly tag: string }) =>
+          this.#call(() => store.tag(reference, `${repo}:${tag}`)),
+        remove: () => this.#call(() => store.remove(reference)),
+        get: () => this.#call(() => store.save(reference)),
+      }),
     };
   }
 
