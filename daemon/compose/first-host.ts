@@ -10,6 +10,8 @@ import { shellQuote } from '../../crdt/text.ts';
 type ClusterInfo = Pick<ProjectGround, 'hosts'>;
 type Host = ProjectGround['hosts'][number];
 
+const amongMax = 64;
+
 interface StartRequirements {
   /** The project's role, or null if a new role will be created for all hosts. */
   readonly role: string | null;
@@ -30,6 +32,8 @@ interface StartHost {
    * files.
    */
   readonly host: string | null;
+  /** Set if the choice only depends on the hosts' numbers of projects, to the possible hosts, the preferred one first. */
+  readonly among?: readonly string[];
   readonly notes: readonly string[];
 }
 
@@ -70,18 +74,19 @@ export function firstHost(
     ports.find((port) => taken.includes(port));
   const all = Object.values(services);
   const free = able.filter((host) => host.leaseFault === null && takenOn(host) === undefined);
-  const idler =
-    isBound || voter !== undefined || all.some(usesItsHost) ? undefined : lessBusy(free, self);
+  const isFree = !isBound && voter === undefined && !all.some(usesItsHost);
+  const idler = isFree ? lessBusy(free, self) : undefined;
+  const spread = isFree && !all.some(hasPlacement) ? spreadAmong(free) : {};
   // Only the planner knows which hosts have the capacity and metadata that such a project needs.
-  if (idler !== undefined && all.some(hasRequirements)) return { host: null, notes: [] };
+  if (idler !== undefined && all.some(hasRequirements)) return { host: null, notes: [], ...spread };
   if (idler !== undefined) {
     const note = `the project starts on ${idler.name}, which runs the fewest projects; choose another host with --init-on HOST`;
-    return { host: idler.name, notes: isFromGit ? [] : [note] };
+    return { host: idler.name, notes: isFromGit ? [] : [note], ...spread };
   }
   const taken = self === undefined ? undefined : takenOn(self);
   const other = able.find((host) => takenOn(host) === undefined);
   if (self === undefined || taken === undefined || isBound || other === undefined)
-    return { host: self?.name ?? null, notes: [] };
+    return { host: self?.name ?? null, notes: [], ...spread };
   const why = taken.startsWith('host/')
     ? `another service runs the same image with host networking on ${self.name}`
     : `port ${taken} of ${self.name} belongs to another service`;
@@ -93,6 +98,19 @@ function lessBusy(hosts: readonly Host[], self: Host | undefined): Host | undefi
   const load = (host: Host | undefined): number => host?.projects ?? Number.POSITIVE_INFINITY;
   const fewest = Math.min(...hosts.map(load));
   return fewest < load(self) ? hosts.find((host) => load(host) === fewest) : undefined;
+}
+
+/** Other projects may be deployed before this one, so the daemon chooses again among the least busy hosts. */
+function spreadAmong(hosts: readonly Host[]): Pick<StartHost, 'among'> {
+  const among = hosts
+    .filter(({ projects }) => projects !== undefined)
+    .toSorted((a, b) => a.projects! - b.projects!)
+    .slice(0, amongMax);
+  const names = hosts
+    .filter((host) => among.includes(host))
+    .toSorted((a, b) => Number(b.isSelf) - Number(a.isSelf))
+    .map(({ name }) => name);
+  return names.length > 1 ? { among: names } : {};
 }
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -107,8 +125,12 @@ function usesItsHost({ hostPaths, subnets, networkMode, ports = [] }: Fields): b
   );
 }
 
-function hasRequirements({ resources, placement, platform }: Fields): boolean {
-  return (resources ?? placement ?? platform) !== undefined;
+function hasRequirements(service: Fields): boolean {
+  return service['resources'] !== undefined || hasPlacement(service);
+}
+
+function hasPlacement({ placement, platform }: Fields): boolean {
+  return (placement ?? platform) !== undefined;
 }
 
 /** Explains why a project cannot fail over, or returns null if it can move with its data. */
@@ -207,6 +229,7 @@ export async function withGpu(
     lacks === undefined || lacksGpu(lacks) ? [] : name,
   );
   const [host] = equipped;
-  if (host === undefined || equipped.includes(usual.host ?? '')) return usual;
+  if (host === undefined) return usual;
+  if (equipped.includes(usual.host ?? '')) return { host: usual.host, notes: usual.notes };
   return { host, notes: [`the project starts on ${host}, which has a GPU`] };
 }

@@ -49,6 +49,7 @@ import { changedChoices, secretNotes, secretOptions, unattendedNotes } from './p
 import { originNotes, plainVariables, variableParams, withdrawnNotes } from './stored-variables.ts';
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
+import { boundariesLevel } from '../../crdt/levels.ts';
 import { environmentsLevel } from '../../crdt/environments.ts';
 import type { CallParams, AnswerTo } from '../commands/call.ts';
 import type { Params } from '../commands/client.ts';
@@ -123,7 +124,7 @@ export async function readProject(
   const directoryNotes = keepInitialContents(desired, applied, name, files);
   const text = JSON.stringify(desired, null, 1);
   const { project, refusal } = client.placeOf(info, made, Object.keys(desired.services ?? {}));
-  const { first, notes } = await chooseStart(client, info, { made, desired, role, refusal });
+  const { first, among, notes } = await chooseStart(client, info, { made, desired, role, refusal });
   const said = textParam(client, 'beginOn') ?? first;
   const bound = await pinnedHost(client, info, { ...made, role, applied, parts: made.bound, said });
   const profiles = isSameValue(previous, reading.profiles) ? {} : { profiles: reading.profiles };
@@ -137,7 +138,7 @@ export async function readProject(
       ...variableParams(made, info),
       ...volumeNamesParam(made, info),
       ...((info.level ?? 0) >= environmentsLevel && { localVariables: made.localVariables }),
-      ...startParams(info, role, first),
+      ...startParams(info, role, first, among),
       ...(info.takesEmpty === true && client.params['empty'] === true && { empty: true }),
     },
     images: { ...made.images, ...file },
@@ -196,10 +197,16 @@ function reportOn(
   };
 }
 
-function startParams(info: ProjectGround, role: string | null, first: string | null): Params {
+function startParams(
+  info: ProjectGround,
+  role: string | null,
+  first: string | null,
+  among?: readonly string[],
+): Params {
   return {
     ...(role === null ? { firstRole } : {}),
     ...(first === null ? {} : { beginOn: first }),
+    ...(among && { beginAmong: among }),
     // `--init-on` only applies to a new project, so do not send it for an existing one. A note tells the user where
     // that project stays.
     ...(info.project === null ? {} : { beginOn: undefined }),
@@ -472,7 +479,11 @@ async function chooseStart(
     readonly role: string | null;
     readonly refusal: ClusterError | null;
   },
-): Promise<{ readonly first: string | null; readonly notes: readonly string[] }> {
+): Promise<{
+  readonly first: string | null;
+  readonly among?: readonly string[] | undefined;
+  readonly notes: readonly string[];
+}> {
   const { made, desired, role } = project;
   const requested = textParam(client, 'beginOn');
   if (info.project !== null) {
@@ -506,10 +517,13 @@ async function chooseStart(
   const isGoingOn = info.hosts.some(
     ({ name, hasFiles, hasOutdatedFiles }) => hasFiles && !hasOutdatedFiles && name === first,
   );
+  const among = (info.level ?? 0) >= boundariesLevel ? found?.among : undefined;
   return {
     first,
+    among,
     notes: [
-      ...(found?.notes ?? []),
+      // The daemon reports its own choice.
+      ...(among !== undefined && client.isApplied ? [] : (found?.notes ?? [])),
       ...(isGoingOn
         ? [`the project starts with the existing files on ${first} in ${projectsDir}/${made.name}`]
         : []),

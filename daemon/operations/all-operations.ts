@@ -34,6 +34,7 @@ import type { Operation } from './operation.ts';
 import { operatorOperations, type OperatorDeps } from './operators/operator.ts';
 import { operatorsOperations } from './operators/operators.ts';
 import { projectServiceOperations } from './projects/project-services.ts';
+import { firstHostOperations } from './projects/first-hosts.ts';
 import { projectOperations } from './projects/project.ts';
 import { exportOperations } from './desired/export.ts';
 import { rollbackOperations } from './services/rollback.ts';
@@ -70,6 +71,7 @@ export function allOperations(given: OperationsDeps): readonly Operation[] {
     ...adviceOperations,
     ...approvalOperations,
     ...projectOperations,
+    ...firstHostOperations,
     ...projectServiceOperations,
     ...deploymentOperations(deployer, deps.tools),
     ...fileOperations,

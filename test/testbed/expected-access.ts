@@ -48,6 +48,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     secret/rm secret/rollback secret/store service/exec service/move service/restart service/rm service/rollback
     service/scale service/split service/start service/stop service/update site/add site/hash-password site/rm
     project/set-variables project/deployment-log project/log-part project/log-build project/confirm-deployment
+    project/reserve-host
     project/finish-deployment project/fork project/rehearse project/start-fork project/remove-fork backup/verify
     storage/begin storage/cat storage/clone storage/convert storage/copy storage/discard storage/files storage/grow
     storage/look storage/move storage/repair storage/restore storage/rm storage/rollback storage/snapshot

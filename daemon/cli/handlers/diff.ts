@@ -11,7 +11,13 @@ export async function run(run: Run): Promise<number> {
     printNotes(run, ['build contexts are not compared; `trellis apply` builds them again']);
   // Leave out the options that choose the initial role and host. They affect only where things first run, so they are
   // not part of the diff.
-  const { firstRole: _role, beginOn: _host, empty: _empty, ...file } = input.params;
+  const {
+    firstRole: _role,
+    beginOn: _host,
+    beginAmong: _hosts,
+    empty: _empty,
+    ...file
+  } = input.params;
   const data = await callWithFile<'desired/diff'>(run, { ...input, report: undefined }, file);
   printAnswer({ ...run, params: { ...run.params, isCompose: input.project !== undefined } }, data);
   return data.changes.length > 0 || data.secrets !== undefined ? 1 : 0;

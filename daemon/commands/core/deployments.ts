@@ -13,6 +13,7 @@ import {
   projectArg,
   readOnlyAccess,
   stringFlag,
+  stringsFlag,
 } from '../flags.ts';
 import { deploymentList } from '../views/deployments.ts';
 
@@ -86,6 +87,16 @@ export const deploymentCommands = section('services', {
       integerFlag('offset', 'N', 'The first byte', { default: 0, min: 0 }),
     ],
     answer: typed<LogPart>(),
+  }),
+  'project reserve-host': command({
+    summary: 'Choose the first host of a project that is being deployed',
+    ...step,
+    positionals: [{ name: 'PROJECT', param: 'project', isName: true }],
+    flags: [
+      stringsFlag('among', 'HOST', 'A possible host (repeatable). Omit it to end the reservation'),
+      booleanFlag('is-created', 'Whether the deployment has created the project'),
+    ],
+    answer: typed<{ readonly host: string | null }>(),
   }),
   'project confirm-deployment': command({
     summary: 'Accept the data changes of a held deployment, and deploy it',

@@ -13,6 +13,7 @@ import { inputsAfter, viewAfter } from '../planning/plan-after.ts';
 import { freshWarnings, warningsNow } from '../planning/planning.ts';
 import { newDeploymentId, type Build } from './builds.ts';
 import { automaticSnapshots, deploymentsOf, isAutomation } from './deployments.ts';
+import { projectScope } from '../planning/project-scope.ts';
 import { propose } from '../../health/plans/proposal.ts';
 import { ProjectHistory } from '../history/project-history.ts';
 import { compareDefinitions } from '../history/compare-definitions.ts';
@@ -78,7 +79,8 @@ export function planOf(
   services: readonly string[],
 ): Pick<Deployment, 'plan' | 'warnings'> {
   if (services.length === 0) return { plan: [], warnings: [] };
-  const { answer } = propose(node, inputsAfter(node, puts), { view: viewAfter(node, puts) });
+  const whatIf = { view: viewAfter(node, puts), scope: projectScope(node, puts) };
+  const { answer } = propose(node, inputsAfter(node, puts), whatIf);
   const rows = (answer.services ?? []).filter(({ name }) => services.includes(name));
   const powers = (answer.powers ?? []).filter((one) => services.includes(one.split(' ')[0]!));
   return {

@@ -87,6 +87,11 @@ const planShape = {
   set: z.record(z.string().max(128), valueParam).default({}),
   looks: pullPoliciesParam,
   firstRole: nameSchema.optional(),
+  beginAmong: z
+    .array(z.string().max(200))
+    .max(100)
+    .optional()
+    .describe('A new project starts on the one of these hosts that has the fewest projects.'),
 };
 
 const directoryCharsMax = 4_096;

@@ -66,7 +66,14 @@ import type { Change } from '../services/service-change.ts';
 import { refuse } from '../../base/errors.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { propose, withPrivileges } from '../../health/plans/proposal.ts';
+import { projectScope } from '../planning/project-scope.ts';
+import { reserveFirstHost } from '../projects/first-hosts.ts';
+import {
+  propose,
+  withPrivileges,
+  type PlanScope,
+  type Proposal,
+} from '../../health/plans/proposal.ts';
 import { forkHooks } from '../forks.ts';
 
 interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
@@ -75,6 +82,7 @@ interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
   readonly looks?: PullPolicies | undefined;
   readonly uploaded?: Readonly<Record<string, string>> | undefined;
   readonly pull?: boolean;
+  readonly beginAmong?: readonly string[] | undefined;
   readonly fork?: string | undefined;
   readonly branch?: string | undefined;
   readonly notes?: readonly string[] | undefined;
@@ -116,34 +124,29 @@ export async function applyParsed(
   const views = appliedTo(node, file, result);
   const found = hasImages ? noImages : await imagesOf(context, file, views.after, given);
   const images = given.noPush ? [] : found.here;
-  const first = await planInitialization(context, node, views, given);
+  await using start = await reserveFirstHost(context, given, result.edit.puts);
+  const first = await planInitialization(context, node, views, {
+    ...given,
+    beginOn: start.beginOn,
+  });
   await yieldToEventLoop();
   const expected = [
     ...result.edit.puts,
     ...(await expectedImages(context, { ...found, here: images })),
   ];
   const atOnce = given.now ? [...namesIn(file), ...usersIn(node, file, given.set)] : [];
-  const proposal = proposeAfter(node, withInitialHosts(node, expected, first), { atOnce });
+  const scope = projectScope(node, expected, sourceIn(given));
+  const proposal = proposeAfter(node, withInitialHosts(node, expected, first), { atOnce, scope });
   for (const hooks of operationHooks)
     await hooks.validate?.(context, proposal.inputs, given.fileName);
   await yieldToEventLoop();
-  const storage = storageIn(file, views.after);
-  const bound = await hostPathWarnings(context, proposal.inputs, namesIn(file), given);
-  const disks = await dataDiskWarnings(context, node, storage);
-  const denied = given.dryRun ? permissionWarnings(context, result.edit) : [];
   const notes = notesOn(node, file, views, { ...given, images: given.dryRun ? found : null });
-  const added = [...bound, ...disks, ...denied];
-  const filterPlan = relevantPlanFilter(node, file, added);
-  const relevant = filterPlan(proposal.answer);
-  const proposed = given.noPlan ? null : withSpaceWarnings(node, storage, relevant);
-  const unused = await unusedIn(context, expected);
-  const preview = {
-    ...editSummary(node, compared),
-    ...notes,
-    unused,
-    pushed: referencesOf(images),
-    plan: proposed,
-  };
+  const storage = storageIn(file, views.after);
+  const review = await reviewPlan(context, given, { file, storage, result, proposal });
+  const { relevant, filterPlan } = review;
+  const plan = given.noPlan ? null : withSpaceWarnings(node, storage, relevant);
+  const [unused, pushed] = [await unusedIn(context, expected), referencesOf(images)];
+  const preview = { ...editSummary(node, compared), ...notes, unused, pushed, plan };
   const survival = await survivalNotes(context, proposal, given.source, relevant.warnings);
   const answer = { ...preview, dryRun: given.dryRun, ...report, ...survival };
   if (given.dryRun) return answer;
@@ -168,10 +171,40 @@ export async function applyParsed(
   const next = given.noPlan ? null : proposal.inputs;
   const contents = { ...report, set: given.set, images: brought.images };
   const written = { ...fresh.edit, message: historyMessage(node, fresh, contents), puts };
-  context.editing?.deploying.details.warnings.push(...(given.notes ?? []), ...bound, ...disks);
+  context.editing?.deploying.details.warnings.push(...(given.notes ?? []), ...review.hostWarnings);
   const record = await writeFileEdit(context, written, { file, next, beforeWrite, write });
   const done = { ...answer, ...record, ...changesOf(fresh.summary), pushed: brought.images };
-  return await commitPlan(context, given, { file, done, proposal, atOnce, filterPlan });
+  return await commitPlan(context, given, { file, done, proposal, atOnce, scope, filterPlan });
+}
+
+/** Adds what the hosts say about a file to its plan. `filterPlan` does the same to a later plan. */
+async function reviewPlan(
+  context: OperationContext,
+  given: ApplyParams,
+  {
+    file,
+    storage,
+    result,
+    proposal,
+  }: {
+    readonly file: DesiredFile;
+    readonly storage: readonly Storage[];
+    readonly result: ApplyResult;
+    readonly proposal: Proposal;
+  },
+): Promise<{
+  readonly relevant: PlanAnswer;
+  readonly hostWarnings: readonly string[];
+  readonly filterPlan: (plan: PlanAnswer) => PlanAnswer;
+}> {
+  const node = nodeOf(context);
+  const hostWarnings = [
+    ...(await hostPathWarnings(context, proposal.inputs, namesIn(file), given)),
+    ...(await dataDiskWarnings(context, node, storage)),
+  ];
+  const denied = given.dryRun ? permissionWarnings(context, result.edit) : [];
+  const filterPlan = relevantPlanFilter(node, file, [...hostWarnings, ...denied]);
+  return { relevant: filterPlan(proposal.answer), hostWarnings, filterPlan };
 }
 
 async function commitPlan(
@@ -182,12 +215,14 @@ async function commitPlan(
     done,
     proposal,
     atOnce,
+    scope,
     filterPlan,
   }: {
     readonly file: DesiredFile;
     readonly done: ApplyAnswer;
-    readonly proposal: ReturnType<typeof proposeAfter>;
+    readonly proposal: Proposal;
     readonly atOnce: readonly string[];
+    readonly scope: PlanScope | undefined;
     readonly filterPlan: (plan: PlanAnswer) => PlanAnswer;
   },
 ): Promise<ApplyAnswer> {
@@ -196,11 +231,15 @@ async function commitPlan(
   if (given.noPlan)
     return isWaiting ? { ...done, ...(await waitForReplication(context, done, given)) } : done;
   await yieldToEventLoop();
-  const final = proposePresent(node, atOnce);
+  const final = proposePresent(node, atOnce, { scope });
   await yieldToEventLoop();
   if (final.isNews) await commit(context, final);
   // Report the steps relative to the plan from before the change, so that they show what this apply does.
-  const news = filterPlan(withPrivileges(final, proposal, namesIn(file)));
+  const { id, inputHash, steps } = final.answer;
+  // A concurrent command may have committed this change with its own.
+  const isCommitted = done.hash !== null && steps.length === 0 && proposal.answer.steps.length > 0;
+  const shown = isCommitted ? { ...final, answer: { ...proposal.answer, id, inputHash } } : final;
+  const news = filterPlan(withPrivileges(shown, proposal, namesIn(file)));
   const plan = withSpaceWarnings(node, storageIn(file, node.envView()), news);
   if (!isWaiting) return { ...done, plan };
   context.progress(
@@ -311,7 +350,10 @@ export async function planFile(
   const images = await imagesOf(context, file, views.after, given);
   const expected = await expectedImages(context, images);
   const first = await planInitialization(context, node, views, given);
-  const proposal = proposeAfter(node, withInitialHosts(node, [...puts, ...expected], first));
+  const scope = projectScope(node, [...puts, ...expected], sourceIn(given));
+  const proposal = proposeAfter(node, withInitialHosts(node, [...puts, ...expected], first), {
+    scope,
+  });
   for (const hooks of operationHooks)
     await hooks.validate?.(context, proposal.inputs, given.fileName);
   const bound = await hostPathWarnings(context, proposal.inputs, namesIn(file), { dryRun: true });
@@ -376,7 +418,7 @@ async function waitUntilRunning(
   const services = [...new Set([...file.services.map(({ name }) => name), ...users])];
   const { watchMs = watchMsDefault } = given;
   await Promise.all([
-    waitForServices(context, { services, timeoutMs: leftMs(), watchMs }),
+    waitForServices(context, { services, projects: sourceIn(given), timeoutMs: leftMs(), watchMs }),
     waitForCopies(context, services),
     ...operationHooks.flatMap(
       (hooks) => hooks.waitUntilReady?.(context, file, leftMs() ?? waitMsDefault) ?? [],
@@ -387,7 +429,7 @@ async function waitUntilRunning(
   await yieldToEventLoop();
   // Services that wrote to volumes during the wait are now tied to their hosts.
   const current = plan === null ? [] : propose(node).answer.warnings;
-  const late = freshWarnings(current, warningsNow(node), namesIn(file));
+  const late = freshWarnings(current, current, namesIn(file));
   const warnings = [...new Set([...(plan?.warnings ?? []), ...late]), ...taken];
   const changes = activeRollouts(node);
   const held = services.filter((name) => changes.get(name)?.isHeld === true);
@@ -467,6 +509,10 @@ function relevantPlanFilter(
       ({ service }) => names.includes(service) || !known.has(service),
     ),
   });
+}
+
+function sourceIn({ source }: Pick<ApplyParams, 'source'>): readonly string[] {
+  return source === undefined ? [] : [source];
 }
 
 function namesIn(file: DesiredFile): readonly string[] {

@@ -9,6 +9,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { PlanInputs, Planned } from '../../../crdt/plan.ts';
 import { projectOf } from '../../../crdt/projects/project.ts';
+import { nameSchema } from '../../../crdt/records.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import { makePlan, type PlanScope } from '../../health/plans/proposal.ts';
@@ -30,8 +31,12 @@ export function projectScope(
   const views = [node.envView(), viewAfter(node, puts)] as const;
   const written = new Set<string>(puts.map(({ object }) => object));
   const projects = new Set([...named, ...views.flatMap((view) => ownersOf(view, written))]);
+  // `down` names a project that it has already removed, to wait for its containers.
+  const isRemoved = (name: string): boolean =>
+    nameSchema.safeParse(name).success &&
+    views.every((view) => projectOf(view, name).services.length === 0);
   const isCompose = (name: string): boolean =>
-    views.some((view) => projectOf(view, name).storage !== null);
+    views.some((view) => projectOf(view, name).storage !== null) || isRemoved(name);
   if (!projects.values().some(isCompose)) return undefined;
   // The secret PROJECT.NAME is the project's, whichever command has stored it.
   const isOthers = ({ id, name, source }: Named): boolean =>

@@ -30,6 +30,7 @@ import { instancesOf, hostFactOf } from '../../health/state/host-rows.ts';
 import { declaredPorts, imageChecks, imageUsers } from '../images/image-config.ts';
 import { worldOf } from '../../health/state/lease-view.ts';
 import { originRow, projectsFrom } from './project-origin.ts';
+import { projectCount } from './first-hosts.ts';
 import { importsOf } from './project-imports.ts';
 import { projectResources } from './project-resources.ts';
 import { variablesRow } from './project-settings.ts';
@@ -127,11 +128,7 @@ function projectCountRow(
   const { engine } = hostFactOf(node, host) ?? {};
   const isAlike = host.processors?.[0] === self?.processors?.[0];
   if (host.isDrained || engine !== 'ok' || !isAlike) return {};
-  const holders = node.leaseHolders();
-  const hostOf = ({ id, begin }: Storage): HostId | undefined =>
-    holders.get(leaseNameOf(node.env, { kind: 'storage', id }))?.host ?? begin?.host;
-  const own = [...node.envView().storage.values()].filter((one) => hostOf(one) === host.id);
-  return { projects: own.length };
+  return { projects: projectCount(node, host.id) };
 }
 
 function holderRow(

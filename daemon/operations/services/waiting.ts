@@ -2,9 +2,10 @@
  * Implements `--wait`: waits until services are running and have stayed up for a while. It fails as soon as a failure
  * is certain, with the reason and the last log lines.
  */
+import type { ObjectId } from '../../../crdt/ids.ts';
 import { withMore } from '../../../crdt/listed.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
-import { type EnvView, type HostView, isOnline } from '../../../crdt/model.ts';
+import { type HostView, isOnline } from '../../../crdt/model.ts';
 import { ClusterError } from '../../base/errors.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
@@ -301,15 +302,14 @@ function readWaitState(node: NodeApi, wanted: Wait): WaitState {
   );
   const unhealthy = new Set(others.map(({ judged }) => judged.host));
   const known = new Set(all.map(({ row }) => row.name));
-  const isRemovedByOthers = (service: string): boolean =>
-    !known.has(service) && wasOfOtherProject(node, service, wanted);
+  const foreign = removedByOthers(node, wanted);
   const unrelated = new Set(all.filter((one) => !own.includes(one)).map(({ row }) => row.name));
   const right = new Set(own.filter(({ row }) => isServiceHealthy(row)).map(({ row }) => row.name));
   // Retries do not matter for services that are not being waited for, or that already run as desired.
   const isNeedlessRetry = ({ service, state }: InstanceFact): boolean =>
     (unrelated.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
     (right.has(service) && state === 'failed') ||
-    isRemovedByOthers(service);
+    foreign.has(service);
   // If the caller did not ask to monitor the services after they start (`watchMs` is 0), wait only for the hosts that
   // run them, not for standby hosts.
   const holders = new Set(own.map(({ judged }) => judged.host));
@@ -328,7 +328,7 @@ function readWaitState(node: NodeApi, wanted: Wait): WaitState {
   // Also wait for instances that were scaled down or removed from the file to stop.
   const extra = extraInstances(node)
     .filter(({ service }) => own.some(({ row }) => row.name === service) || !known.has(service))
-    .filter(({ service }) => !isRemovedByOthers(service))
+    .filter(({ service }) => !foreign.has(service))
     .map(({ instance, host }) => `${instance} on ${host} to stop`);
   return {
     missing: [...lacking, ...extra, ...late],
@@ -344,32 +344,24 @@ function readWaitState(node: NodeApi, wanted: Wait): WaitState {
   };
 }
 
-/** Whether a removed service belonged only to projects that the wait is not about. */
-function wasOfOtherProject(node: NodeApi, service: string, wanted: Wait): boolean {
-  if (wanted.services === null) return false;
-  const view = node.envView();
-  const owners = formerOwners.getOrInsertComputed(view, () => ownersOfRemoved(node)).get(service);
-  const own = wanted.services
-    .flatMap((name) => view.services.get(name)?.source ?? [])
-    .concat(wanted.projects ?? []);
-  return (
-    own.length > 0 && owners?.isDisjointFrom(new Set([...own, ...own.map(shortSource)])) === true
-  );
-}
-
-const formerOwners = new WeakMap<EnvView, ReadonlyMap<string, ReadonlySet<string>>>();
-
-/** Returns the sources of the removed services, by name. */
-function ownersOfRemoved(node: NodeApi): ReadonlyMap<string, ReadonlySet<string>> {
-  const [reader, owners] = [node.reader(envDoc(node)), new Map<string, Set<string>>()];
-  for (const id of reader.objectIds()) {
-    const [name, source] = [reader.leaf(id, '/name'), reader.leaf(id, '/source')];
-    const isRemoved =
-      reader.leaf(id, '/kind') === 'service' && reader.leaf(id, '/deleted') === true;
-    if (isRemoved && typeof name === 'string' && typeof source === 'string')
-      owners.getOrInsert(name, new Set()).add(source);
-  }
-  return owners;
+/** Returns the names of the removed services that still have containers, and were of projects that the wait is not about. */
+function removedByOthers(node: NodeApi, { services, projects = [] }: Wait): ReadonlySet<string> {
+  const [view, reader] = [node.envView(), node.reader(envDoc(node))];
+  const own = [
+    ...(services ?? []).flatMap((name) => view.services.get(name)?.source ?? []),
+    ...projects,
+  ];
+  if (services === null || own.length === 0) return new Set();
+  const isOthers = ({ service, serviceId }: InstanceFact): boolean => {
+    const source = view.services.has(service)
+      ? null
+      : reader.leaf(serviceId as ObjectId, '/source');
+    return (
+      typeof source === 'string' && own.every((one) => ![one, shortSource(one)].includes(source))
+    );
+  };
+  const instances = node.hosts().flatMap((host) => instancesOf(node, host).instances);
+  return new Set(instances.filter(isOthers).map(({ service }) => service));
 }
 
 /** Describes the work in progress of the given services, and of the dependencies and jobs that they wait for. */

@@ -187,6 +187,12 @@ export function eligibleCandidates(
   return found;
 }
 
+/** Returns the hosts that could initialize the storage of a new lease, and have the capacity for its services. */
+export function hostsWithCapacity(subject: LeaseSubject, inputs: PlanInputs): readonly PlanHost[] {
+  const view = new LeaseView(subject, inputs, { ...emptyDynamics, isCopyAssumed: true });
+  return inputs.hosts.filter((host) => view.refusal(host) === null && hasRoom(view, host));
+}
+
 interface Ranked {
   readonly id: HostId;
   /** Sort keys, compared in order. Smaller values rank higher. */

@@ -68,6 +68,7 @@ const internal = new Set([
   'project/finish-deployment',
   'project/log-build',
   'project/log-part',
+  'project/reserve-host',
   'project/ground',
   'project/host-dirs',
   'repository/add-key',
