@@ -18,6 +18,7 @@ import { findHost, runOn } from '../../daemon/operations/find-host.ts';
 import { handle } from '../../daemon/operations/handle.ts';
 import { hostFactOf, instancesOf } from '../../daemon/health/state/host-rows.ts';
 import { serviceName } from '../../daemon/operations/services/named-service.ts';
+import { imageOf } from '../../crdt/stored-images.ts';
 
 export const namesOperations: readonly Operation[] = [
   handle(commands['names show'], (context, given) => {
@@ -40,7 +41,7 @@ function nameRows(node: NodeApi): NameRow[] {
         place === undefined ? {} : { ownAddress: serviceAddressOf(node.clusterId, place) };
       const ports = [
         ...service.ports,
-        ...unlistedPortsOf(service, view.images.get(service.image), sites),
+        ...unlistedPortsOf(service, imageOf(service, view.images), sites),
       ];
       return ports.map((port) => {
         const number = view.numbers.get(`${service.name}/${port.name}`) ?? null;

@@ -31,6 +31,7 @@ import { isProgress, appliedIn } from '../../../crdt/deployment-records.ts';
 import { forbidden, mayView } from '../environments/access.ts';
 import { deploymentsOf } from '../deployments/deployments.ts';
 import { deploymentRow, summaryOf } from '../deployments/deployment-rows.ts';
+import { withEarlierImages } from './earlier-images.ts';
 
 /** The maximum number of history entries listed when old and new values are included. */
 const valuedEntriesMax = 500;
@@ -185,7 +186,8 @@ async function undo(
     refuse('that edit only records the progress of a deployment', 'use `trellis project rollback`');
   if (!isInScope(context, edit)) throw forbidden(context, 'undo edits of other projects');
   const subjects = await subjectsOf(node);
-  const { puts, kept } = revertEdit(node, await ownChanges(node, allPartsOf(node, edit)));
+  const changes = await ownChanges(node, allPartsOf(node, edit));
+  const { puts, kept } = revertEdit(node, await withEarlierImages(node, changes));
   const answer = {
     hash: null,
     changed: puts.length,
