@@ -1,6 +1,9 @@
-/** Reports and deploys the moved tags of Debian's docker-registry, on two hosts with snapshots. */
+/** Reports and deploys the moved tags of Debian's docker-registry, on three hosts with snapshots. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
+import type { ProjectVersion } from '../../daemon/answers/history.ts';
+import type { ListedImage } from '../../daemon/answers/image.ts';
+import type { ProjectRow } from '../../daemon/answers/project.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { startForge, type Forge } from '../testbed/forge.ts';
@@ -36,7 +39,7 @@ async function publish(name: string, text: string, isBroken = false): Promise<vo
 }
 
 beforeAll(async () => {
-  cluster = await TestCluster.create({ hosts: 2, engines: true, daemonEnv: relaxedTimeouts });
+  cluster = await TestCluster.create({ hosts: 3, engines: true, daemonEnv: relaxedTimeouts });
   builder = await cluster.bed.grow({ engine: true });
   forge = await startForge(cluster.bed);
   await publish('web:1.4', '1.4.0');
@@ -99,6 +102,65 @@ describe('image updates', { timeout: 240_000 }, () => {
     await notified(/updated \S+tool in shop/);
     await json('apply -f /root/shop --wait');
     expect([await version('web'), await version('tool')]).toEqual(['1.4.1', '3.1']);
+  });
+
+  test('runs two versions of one tag in two projects', { timeout: 420_000 }, async () => {
+    const image = `${forge.registry}/db:7`;
+    const versions = async () => [await version('blog-db'), await version('wiki-db')];
+    const containers = async () => {
+      const list = 'docker ps --all --quiet --filter name=blog-db';
+      return await Promise.all([0, 1, 2].map((index) => cluster.bed.host(index).mustExec(list)));
+    };
+    const stored = async () =>
+      (await cluster.ask<ListedImage[]>(0, 'image/ls'))
+        .flatMap(({ reference, projects }) => (reference === image ? projects!.join() : []))
+        .toSorted();
+    const untilProtected = () =>
+      eventually(async () => {
+        const rows = await cluster.ask<ProjectRow[]>(0, 'project/ls');
+        for (const { name, protection } of rows.filter((row) => row.name !== 'shop'))
+          expect(protection, name).toMatchObject({ state: 'protected' });
+        return true;
+      }, patience);
+    await publish('db:7', '7.0');
+    for (const project of ['blog', 'wiki']) {
+      const db = `{ image: '${image}', restart: always, stop_grace_period: 1s, volumes: ['data:/data'] }`;
+      const file = `services: { db: ${db} }\nvolumes: { data: }`;
+      cluster.bed.host(0).writeFile(`/root/${project}/compose.yaml`, file);
+      await json(`apply -f /root/${project} --wait`);
+    }
+    expect(await stored()).toEqual(['blog,wiki']);
+    await untilProtected();
+    const before = await containers();
+
+    await publish('db:7', '7.1');
+    await json('apply -f /root/wiki --pull --wait');
+    expect(await versions()).toEqual(['7.0', '7.1']);
+    const [{ version: earlier }] = await cluster.ask<[ProjectVersion]>(0, 'project/versions', {
+      project: 'wiki',
+    });
+    await publish('db:7', '7.2');
+    expect(await json('image update wiki')).toMatchObject({ updated: [image], skipped: [] });
+    expect(await versions()).toEqual(['7.0', '7.2']);
+    await json(`project rollback wiki --to ${earlier} --yes --wait`);
+    expect(await versions()).toEqual(['7.0', '7.1']);
+
+    await makeImage(cluster.bed.host(0), image, { files: { '/version': '7.3' } });
+    await json(`image push ${image}`);
+    expect(await stored()).toEqual(['', 'blog', 'wiki']);
+    await json('image rm --unused');
+    expect(await stored()).toEqual(['blog', 'wiki']);
+    expect(await containers()).toEqual(before);
+
+    // Both projects fail over together, and the registry no longer has their versions under the tag.
+    for (const project of ['blog', 'wiki']) {
+      await untilProtected();
+      const [holder] = await cluster.holders(`storage ${project}`);
+      if (holder!.index !== 1) await json(`project move ${project} h2 --yes`);
+    }
+    await untilProtected();
+    await cluster.bed.host(1).powerCut();
+    expect(await eventually(versions, patience)).toEqual(['7.0', '7.1']);
   });
 
   test('does not call an image current while its registry is down', async () => {
