@@ -1,14 +1,18 @@
 /** Replaces the values of secrets in a program's output. No side effects. */
 
-/** Shorter values are not masked, because they would blank out ordinary words and numbers. */
-const maskedCharsMin = 8;
+/** Shorter values are not masked, because they would blank out parts of most words and numbers. */
+const valueBytesMin = 4;
+/** The short lines of a longer value are mostly the syntax of a file, such as 'data:' or 'true'. */
+const lineCharsMin = 8;
 const replacement = '***';
 
 /** Returns a value and each of its lines, as they are and as they appear in JSON and in URLs. */
 function formsOf(value: string): readonly string[] {
-  const parts = [value, ...value.split(/[\r\n]+/)].map((part) => part.trim().toWellFormed());
-  return parts
-    .filter((part) => part.length >= maskedCharsMin)
+  const [whole = '', ...lines] = [value, ...value.split(/[\r\n]+/)].map((part) =>
+    part.trim().toWellFormed(),
+  );
+  return [whole, ...lines.filter((line) => line.length >= lineCharsMin)]
+    .filter((part) => Buffer.byteLength(part) >= valueBytesMin)
     .flatMap((part) =>
       part.includes('\n')
         ? part
@@ -27,7 +31,7 @@ export class Masker {
     const forms = [...new Set(values.flatMap(formsOf))]
       .map((form) => Buffer.from(form).toString('latin1'))
       .toSorted((a, b) => b.length - a.length);
-    this.#byStart = Map.groupBy(forms, (form) => form.slice(0, maskedCharsMin));
+    this.#byStart = Map.groupBy(forms, (form) => form.slice(0, valueBytesMin));
     const escaped = [...this.#byStart.keys()].map((start) =>
       Buffer.from(start, 'latin1')
         .toString('hex')

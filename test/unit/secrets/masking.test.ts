@@ -7,7 +7,14 @@ import type { LogPiece } from '../../../plugins/docker/logs/output-lines.ts';
 import { Masker } from '../../../daemon/base/masker.ts';
 
 const value = 'pä$$ "word".*[1';
-const masker = new Masker([value, 'seven77', 'first line\r\nend\n  last line\n', 'line one']);
+const masker = new Masker([
+  value,
+  'seven77',
+  '4711\n',
+  'no',
+  'first line\r\nend\n  last line\n',
+  'line one',
+]);
 const stamp = '2026-01-01T00:00:00.000000001Z';
 
 async function* piecesOf(...texts: readonly (string | Uint8Array)[]): AsyncGenerator<LogPiece> {
@@ -24,7 +31,8 @@ test.each([
   [`a ${value} b ${value}`, 'a *** b ***'],
   [JSON.stringify({ value }), '{"value":"***"}'],
   [`db://app:${encodeURIComponent(value)}@db`, 'db://app:***@db'],
-  ['seven77 and end are too short', 'seven77 and end are too short'],
+  ['mysql -pseven77, pin=4711', 'mysql -p***, pin=***'],
+  ['no and end are too short', 'no and end are too short'],
   ['1: first line\n2: last line', '1: ***\n2: ***'],
   ['<first line one>', '<***>'],
   ['first lin, é', 'first lin, é'],
