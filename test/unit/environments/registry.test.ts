@@ -37,6 +37,40 @@ describe('env create', () => {
     await expect(world.call('env/create', { name: 'more' })).rejects.toThrow('at most 32');
   });
 
+  test('copies jobs and stopped services as stopped, and says how to start them', async () => {
+    const world = await worldWith(['prod']);
+    const base = { role: 'web', image: 'demo/site:1' };
+    const services = {
+      billing: { ...base, run: '0 3 * * *' },
+      mailing: { ...base, run: 'once' },
+      retired: base,
+      site: base,
+    };
+    const file = JSON.stringify({ apiVersion: 'trellis/v1', services });
+    await world.call('desired/apply', { text: file, noPush: true });
+    await world.call('service/stop', { service: 'retired' });
+    const { notes } = await world.call<{ notes: string[] }>('env/create', {
+      name: 'staging',
+      before: 'prod',
+    });
+    const enabled = (env: string): string[] | undefined =>
+      world
+        .host(0)
+        .node.at(env)
+        .committedPlan()
+        ?.inputs.services.flatMap(({ name, isEnabled }) => (isEnabled ? name : []))
+        .toSorted();
+    expect([enabled('staging'), enabled('prod')]).toEqual([
+      ['site'],
+      ['billing', 'mailing', 'site'],
+    ]);
+    expect(notes.join()).toMatch(
+      /billing, mailing, retired.*`trellis service start NAME --env staging`/,
+    );
+    // Staging has nothing of its own to promote, so production's jobs keep running.
+    expect(await world.call('cluster/promote', { dryRun: true })).toMatchObject({ fields: [] });
+  });
+
   test('is refused while a host has an older release', async () => {
     const world = await worldWith(['prod', 'prod']);
     const host = world.host(1);
