@@ -5,7 +5,7 @@
 import { containerSettings } from '../../crdt/containers/container-settings.ts';
 import { writtenFiles } from '../../crdt/compose/written-files.ts';
 import { serviceKind } from '../../crdt/kinds/service.ts';
-import { firstLevel } from '../../crdt/levels.ts';
+import { boundariesLevel, firstLevel } from '../../crdt/levels.ts';
 import type { Desired } from './file-input.ts';
 
 const levels = {
@@ -42,12 +42,14 @@ export function withoutNewLimits(
     }),
   );
   const ofSites = level < siteFieldsLevel ? removeSiteFields(desired) : [];
-  left.push(...ofSites);
+  const ofPaths = level < boundariesLevel ? removeIgnoreDomainRules(desired) : [];
+  left.push(...ofSites, ...ofPaths);
   if (left.length === 0) return { text, notes: [] };
   const used = later.filter((name) => services.some(([, service]) => service[name] !== undefined));
   const needed = Math.max(
     ...used.map((name) => levels[name]),
     ofSites.length > 0 ? siteFieldsLevel : 0,
+    ofPaths.length > 0 ? boundariesLevel : 0,
   );
   for (const [, service] of services)
     for (const name of used) Reflect.deleteProperty(service, name);
@@ -57,6 +59,15 @@ export function withoutNewLimits(
       `ignored until all hosts are upgraded and you run \`trellis env set level ${needed}\`: ${left.join(', ')}`,
     ],
   };
+}
+
+function removeIgnoreDomainRules(desired: object): readonly string[] {
+  const { sites = {} } = desired as { sites?: Record<string, Record<string, unknown> | null> };
+  return Object.entries(sites).flatMap(([name, site]) => {
+    if (site?.['ignoreDomainRules'] === undefined) return [];
+    Reflect.deleteProperty(site, 'ignoreDomainRules');
+    return `ignoreDomainRules of ${name}`;
+  });
 }
 
 /** Keeps a `pathMatch` without which '/admin.php' would reach the same service past the rules of '/admin'. */

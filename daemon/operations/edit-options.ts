@@ -13,7 +13,8 @@ const waitingCalls =
 export function withEditOptions(operation: Operation, deployer: Deployer): Operation {
   if (!operation.isMutation) return operation;
   const run: Operation['run'] = async (context, params) => {
-    const { change, draft, commit, overrideTicket, overrideEnv } = params as Partial<Editing>;
+    const { change, draft, commit, takeFrom, overrideTicket, overrideEnv } =
+      params as Partial<Editing>;
     const { hash, wait, noPlan } = params as { hash?: unknown; wait?: unknown; noPlan?: unknown };
     const { rehearse, noRehearse } = params as { rehearse?: unknown; noRehearse?: unknown };
     if (rehearse === true && noRehearse === true)
@@ -24,6 +25,7 @@ export function withEditOptions(operation: Operation, deployer: Deployer): Opera
       change,
       draft,
       commit,
+      takeFrom,
       rehearse: noRehearse === true ? false : rehearse === true || undefined,
       overrideTicket,
       overrideEnv,

@@ -74,6 +74,8 @@ export interface Editing {
   readonly commit?: string | undefined;
   /** Set if the command overrides the project's setting for rehearsals. */
   readonly rehearse?: boolean | undefined;
+  /** The project from which the command may take a domain. */
+  readonly takeFrom?: string | undefined;
   readonly overrideTicket?: string | undefined;
   readonly overrideEnv?: string | undefined;
   /** Lets plugins reject or extend an edit of the environment. */

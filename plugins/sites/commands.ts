@@ -138,6 +138,15 @@ const addFlags = [
     "Require a password hashed with `site hash-password` (repeatable; 'none' removes all)",
     { param: 'credentials', ...word, countMax: 100 },
   ),
+  booleanFlag('ignore-domain-rules', "Do not apply the access rules of the path's domain", {
+    isOptional: true,
+  }),
+  stringFlag(
+    'take-from',
+    'PROJECT',
+    'Move the site from this project or service to --service',
+    word,
+  ),
   booleanFlag('strip-prefix', "Remove the site's path prefix from requests", { isOptional: true }),
   { ...dryRunFlag, view: views.sitePlan },
   expectedPlanFlag,

@@ -5,6 +5,10 @@ import { withoutTakenPorts } from './operations/port-takeover.ts';
 import { renamedServicePuts } from './operations/renamed-services.ts';
 import { waitForBalancers } from './operations/balancer.ts';
 import { refuseUnintendedApiSite, validateSites } from './operations/site-validation.ts';
+import {
+  refuseEditThatTakesDomains,
+  refuseFileThatTakesDomains,
+} from './operations/domain-owners.ts';
 import { siteProtection } from './operations/site-protection.ts';
 import { waitForSites } from './operations/wait-for-sites.ts';
 import { balancerRole } from './schema/resolve.ts';
@@ -37,11 +41,16 @@ export default defineHooks({
   protection: siteProtection,
   adjustFile: withoutTakenPorts,
   prepareApply: async (context, file, { prune, source, was }) => {
+    if (source !== undefined && was === undefined)
+      refuseFileThatTakesDomains(context, file, source);
     if (prune !== true || was !== undefined) return null;
     const puts = renamedServicePuts(nodeOf(context).envView(), file, source);
     return { puts, write: () => Promise.resolve() };
   },
-  beforeEdit: refuseUnintendedApiSite,
+  beforeEdit: (context, edit) => {
+    refuseEditThatTakesDomains(context, edit);
+    return refuseUnintendedApiSite(context, edit);
+  },
   validate: validateSites,
   waitUntilReady: (context, { sites = [] }, timeoutMs) => waitForSites(context, sites, timeoutMs),
   waitAfterUndo: async (context, before, timeoutMs) => {

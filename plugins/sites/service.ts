@@ -4,6 +4,13 @@ import { memoized } from '../../crdt/memoized.ts';
 import { type PlanInputs } from '../../crdt/plan.ts';
 import { orderingHosts } from './certificates/status.ts';
 import type { PluginKey } from '../api.ts';
+import {
+  accessRules,
+  hasRule,
+  withInheritedRules,
+  type AccessRule,
+  type SiteAccess,
+} from './schema/access-rules.ts';
 import { balancerTopic } from './schema/balancer-fact.ts';
 import { balancersOf, resolveSites, type ResolvedSite } from './schema/resolve.ts';
 import { type SiteSettings, type Site } from './schema/site.ts';
@@ -66,6 +73,18 @@ export const requestCounts: PluginKey<{
 /** Lists the sites of a service, each with the role of its load balancers. */
 export function sitesOf(inputs: PlanInputs, service: string): readonly ResolvedSite[] {
   return resolveSites(inputs).filter(({ site }) => site.service === service);
+}
+
+/** Returns each site with the access rules that it sets or inherits, by name. */
+export function accessOfSites(
+  sites: Iterable<Site>,
+): ReadonlyMap<string, SiteAccess & { readonly rules: readonly AccessRule[] }> {
+  return new Map(
+    [...withInheritedRules(sites)].map(([name, one]) => [
+      name,
+      { ...one, rules: accessRules.filter((rule) => hasRule(one.site, rule)) },
+    ]),
+  );
 }
 
 /** Returns the sites that route to forks, with the service and container port of each. */

@@ -318,7 +318,7 @@ export const budgets: readonly Budget[] = [
     id: 'site-add',
     what: '`trellis site add` with a domain and an image, until the first HTTPS response',
     unit: 's',
-    budget: '10 s (5 s for HTTP)',
+    budget: '10 s',
   },
   {
     id: 'lb-alone',

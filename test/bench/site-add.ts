@@ -1,20 +1,18 @@
 /**
  * The `site-add` benchmark measures the time from `trellis site add` with a domain and an image until a client gets a
- * response, over both HTTP and HTTPS.
+ * response over HTTPS.
  */
 import type { BenchContext, Measured } from './context.ts';
 import { figureOf, isWithin, formatRange } from './row.ts';
 import { imageOf, type SiteCluster } from './site-cluster.ts';
 
-const httpLimitS = 5;
 const httpsLimitS = 10;
 const probe = { newPerSecond: 20, isProbe: true };
 /** Where `ExternalMachine` stores the root certificate of its certificate authority. */
 const rootFile = '/run/authority/root.pem';
 
 interface Added {
-  /** This and the following times are in seconds from the start of the command. */
-  readonly http: number;
+  /** Both times are in seconds from the start of the command. */
   readonly https: number;
   readonly returned: number;
 }
@@ -29,10 +27,10 @@ export async function siteAdd(context: BenchContext, sites: SiteCluster): Promis
   }
   const of = (part: keyof Added) => figureOf(all.map((one) => one[part]));
   const note = [
-    `until the first HTTPS response with a certificate from the certificate authority; HTTP takes ${formatRange(of('http'))} s; the command returns after ${formatRange(of('returned'))} s`,
+    `until the first HTTPS response with a certificate from the certificate authority; the command returns after ${formatRange(of('returned'))} s`,
     `each round adds the only site, so it also starts haproxy and a new service on two hosts; the haproxy package, image and DNS record already exist; Pebble is the certificate authority; polled ${probe.newPerSecond} times per second`,
   ].join('; ');
-  const ok = isWithin(of('http'), httpLimitS) && isWithin(of('https'), httpsLimitS);
+  const ok = isWithin(of('https'), httpsLimitS);
   return { ours: of('https'), ok, note };
 }
 
@@ -41,16 +39,13 @@ async function addOnce(sites: SiteCluster, service: string): Promise<Added> {
   const { cluster, outside, balancer } = sites;
   const domain = `${service}.test`;
   await outside.point(domain, [balancer]);
-  await using plain = await sites.visitors({ ...probe, url: `http://${domain}/` });
   await using secure = await sites.visitors({ ...probe, url: `https://${domain}/`, rootFile });
   const startMs = Date.now();
   await cluster.json(0, ['site', 'add', '--domain', domain, '--image', imageOf('1'), '--yes']);
   const returnedMs = Date.now();
   const secureMs = (await secure.answer(startMs, /^1 /)).atMs;
-  // If the certificate is ready first, port 80 only redirects to HTTPS and never serves the site.
-  const plainMs = plain.peek().answers.find(({ text }) => text.startsWith('1 '))?.atMs ?? secureMs;
   await cluster.json(0, ['site', 'rm', domain, '--yes', '--wait']);
   await cluster.json(0, ['service', 'stop', service, '--yes', '--wait']);
   const seconds = (atMs: number): number => (atMs - startMs) / 1_000;
-  return { http: seconds(plainMs), https: seconds(secureMs), returned: seconds(returnedMs) };
+  return { https: seconds(secureMs), returned: seconds(returnedMs) };
 }

@@ -66,13 +66,17 @@ describe('a site that is added with a domain and an image', { timeout: 400_000 }
     expect(await cluster.ask(0, 'service/ls')).toEqual([]);
   });
 
-  it('serves HTTP immediately, and orders no certificate until its domain resolves', async () => {
+  it('refuses plain HTTP, and orders no certificate until its domain resolves', async () => {
     const { site } = await add('--domain', 'shop.test', '--image', 'demo/site:1');
     expect(site).toMatchObject({
       state: 'serving',
       certificate: { state: 'waiting', reason: 'shop.test has no DNS address record yet' },
     });
-    for (const at of [h1, h2]) expect(await isServed('http://shop.test/', at)).toBe(true);
+    for (const at of [h1, h2])
+      expect(await outside.visit('http://shop.test/', at)).toMatchObject({
+        status: 503,
+        body: expect.stringContaining('no certificate'),
+      });
     expect(outside.issued).toBe(0);
   });
 

@@ -32,7 +32,7 @@ const compose = `services:
 volumes: { data: }
 secrets: { password: { file: ./password } }
 x-trellis:
-  sites: { 'http://shop.test': { service: web, port: 80 } }
+  sites: { 'http://shop.test': { service: web, port: 80, tls: 'off' } }
 `;
 
 /** A request for /NUMBER inserts that number, and gets all numbers in the table. */

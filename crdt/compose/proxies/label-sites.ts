@@ -65,7 +65,22 @@ export function projectSites(
       );
     found[name] = site;
   }
-  return { ...found, ...declared };
+  return { ...withOwnRules(found), ...declared };
+}
+
+/** The other proxies apply only a route's own rules, so a path that lacks those of its domain is meant to. */
+function withOwnRules(sites: Sites): Sites {
+  const all = Object.entries(sites);
+  return Object.fromEntries(
+    all.map(([name, site]) => {
+      const lacksRule = all.some(
+        ([outer, other]) =>
+          name.startsWith(outer.includes('/') ? outer : `${outer}/`) &&
+          ['allow', 'basicAuth', 'forwardAuth'].some((rule) => rule in other && !(rule in site)),
+      );
+      return [name, lacksRule ? { ...site, ignoreDomainRules: true } : site];
+    }),
+  );
 }
 
 /** Whether the file shows that its Traefik serves only the containers with `traefik.enable=true`. */

@@ -12,7 +12,11 @@ export function summaryOf(
   steps: readonly PlanStep[],
   interrupts: readonly Interruption[],
   displaced: readonly string[] = [],
-  objects: readonly { readonly name: string; readonly newSecrets?: number }[] = [],
+  objects: readonly {
+    readonly name: string;
+    readonly newSecrets?: number;
+    readonly loss?: string;
+  }[] = [],
 ): string {
   const ofInstances = steps.filter(({ object }) => object === undefined);
   const ofStorage = steps.filter(({ object }) => object === 'storage');
@@ -27,7 +31,8 @@ export function summaryOf(
     ),
   ];
   if (parts.length === 0) return 'nothing changes';
-  return `${parts.join(', ')}; ${describeDowntime(interrupts, displaced)}`;
+  const losses = objects.flatMap(({ loss }) => loss ?? []);
+  return `${parts.join(', ')}; ${describeDowntime(interrupts, displaced, losses)}`;
 }
 
 type Forms = readonly [one: string, more: string];
@@ -71,14 +76,16 @@ function counted(steps: readonly PlanStep[], noun: Forms, verbs: Verbs): readonl
 function describeDowntime(
   interrupts: readonly Interruption[],
   displaced: readonly string[],
+  losses: readonly string[],
 ): string {
   const still = interrupts.filter(({ standsStill }) => standsStill);
   const ending = still.filter(({ comesBack }) => !comesBack);
   const pausing = still.filter(({ comesBack }) => comesBack);
   const homeless = displaced.filter((name) => still.every(({ service }) => service !== name));
-  if (still.length + homeless.length === 0) return 'no downtime';
+  if (still.length + homeless.length + losses.length === 0) return 'no downtime';
   const namesOf = (some: readonly Interruption[]): string[] => some.map(({ service }) => service);
   return [
+    ...losses,
     ...clause(homeless, ['does', 'do'], ' not fit on any host'),
     ...clause(namesOf(ending), ['stops', 'stop']),
     ...clause(namesOf(pausing), ['is', 'are'], ' down'),

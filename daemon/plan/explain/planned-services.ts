@@ -28,6 +28,8 @@ export interface PlannedService {
   readonly how: string;
   /** Set if the row only lists new secrets, to their number. */
   readonly newSecrets?: number;
+  /** Set if the change takes something from another project, as in 'project blog loses example.com'. */
+  readonly loss?: string;
 }
 
 interface PlannedServices {

@@ -1,5 +1,6 @@
 /** The fields that every source of a new project has: its name, its role and its domain. */
 import type { Signal } from '@preact/signals';
+import { useSites } from '../projects/summary.tsx';
 import { readSiteName } from '../../../crdt/addresses/site-name.ts';
 import { clusterName } from '../../../crdt/compose/project-name.ts';
 import type { ServiceOutline } from '../../answers/project-needs.ts';
@@ -62,11 +63,8 @@ export interface SiteChoice {
 }
 
 /** The state of the domain's fields. The service and the port default to the first that a browser could use. */
-export function domainForm(
-  begin: string,
-  services: readonly ServiceOutline[],
-  taken: readonly { name: string }[] = [],
-) {
+export function domainForm(begin: string, services: readonly ServiceOutline[]) {
+  const taken = useSites().data ?? [];
   const [domain, service, port, tls] = [
     draft(`${begin}domain`),
     draft(`${begin}service`),
@@ -83,10 +81,11 @@ export function domainForm(
   const number = port.value.trim() === '' ? webPort(chosen) : Number(port.value);
   const isWanted = domain.value.trim() !== '' && chosen !== undefined;
   const isPort = Number.isInteger(number) && number! > 0 && number! < 65_536;
+  const read = readSiteName(domain.value);
+  // The site is added after the deployment, so the daemon's refusal would come late.
+  const other = 'name' in read ? taken.find(({ name }) => name === read.name) : undefined;
   const faults = {
-    domain: taken.some(({ name }) => name === domain.value.trim().toLowerCase())
-      ? 'Another site already has this domain'
-      : domainFault(domain.value),
+    domain: other ? `This domain already leads to ${other.service}` : domainFault(domain.value),
     port: isWanted && !isPort ? 'Enter the port on which the service listens' : undefined,
   };
   const site: SiteChoice | null = isWanted

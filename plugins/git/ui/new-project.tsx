@@ -26,7 +26,6 @@ import { Check, Field, optionalText, submitting } from '../../../daemon/ui/parts
 import { Card } from '../../../daemon/ui/parts/page.tsx';
 import { Problem, Warning } from '../../../daemon/ui/parts/status.tsx';
 import { Commit } from '../../../daemon/ui/projects/deployment-parts.tsx';
-import { useSites } from '../../../daemon/ui/projects/summary.tsx';
 import { at, go } from '../../../daemon/ui/route.ts';
 import type { GitInspection } from '../answers.ts';
 
@@ -111,7 +110,7 @@ export default function NewFromGit() {
   const repository = repositoryNow();
   const found = inspected.value?.of === JSON.stringify(repository) ? inspected.value.found : null;
   const read = found?.deployKey === null ? found : null;
-  const domain = domainForm(begin, read?.services ?? [], useSites().data ?? []);
+  const domain = domainForm(begin, read?.services ?? []);
   // What belongs to another project is allowed only by a click.
   const isAllowed = (one: GrantNeed): boolean => allowed.value[keyOf(one)] ?? one.kind === 'port';
   const isTaken = existing?.some(({ project }) => project === repository.project);

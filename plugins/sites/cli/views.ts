@@ -2,6 +2,7 @@
 import { formatDuration } from '../../../crdt/durations.ts';
 import { listed, count } from '../../../crdt/listed.ts';
 import {
+  formatAccess,
   formatCertificateStatus,
   formatDnsStatus,
   formatRejectedResponse,
@@ -55,6 +56,7 @@ export const siteTable = listView<SiteRow>(
     'LOAD BALANCERS': listed(row.balancers),
     STATE: stateOf(row.state, style),
     CERTIFICATE: row.certificate === null ? '-' : briefly(row.certificate, style),
+    ACCESS: formatAccess(row),
     '': row.reason ?? row.certificate?.reason ?? '',
   }),
 );
@@ -115,10 +117,11 @@ export function siteAdded(
   if (site === null) return lines.join('\n');
   const more = `see: trellis site show ${shellQuote(site.name)}`;
   const { certificate } = site;
-  const served =
-    site.state === 'serving'
-      ? `responding on ${listed(site.balancers)}`
-      : `${site.reason}; ${more}`;
+  const ready =
+    certificate?.until === null
+      ? 'refused until there is a certificate; for plain HTTP, add --tls off'
+      : `responding on ${listed(site.balancers)}`;
+  const served = site.state === 'serving' ? ready : `${site.reason}; ${more}`;
   // A wildcard is validated with a TXT record, and does not need its A record.
   const lacksRecord = !site.name.startsWith('*') && names.some(({ isRight }) => !isRight);
   const secured =
@@ -150,6 +153,8 @@ export function siteDetails(site: SiteDetails, { style }: ViewContext): string {
     ),
     ['status 502', site.rejected ? formatRejectedResponse(site.rejected, Date.now()) : ''],
     ['aliases', site.aliases.join(', ')],
+    ['access', formatAccess(site)],
+    ['domain rules', site.ignoreDomainRules === true ? 'ignored' : ''],
     ['allowed clients', site.allow?.join(', ') ?? 'any'],
     ['users', site.users?.join(', ') ?? ''],
     ['authentication', site.forwardAuth ?? ''],

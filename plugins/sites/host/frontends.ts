@@ -33,7 +33,11 @@ export function requestRules(
   const isPlain = `{ var(${scheme}) -m str http }`;
   const alias = `var(${host}),map_str(${files.aliases})`;
   const aliasRedirect = `http-request redirect code 308 prefix %[var(${scheme})]://%[${alias}] if { ${alias} -m found }`;
-  const httpsRedirect = `http-request redirect code 308 prefix https://%[var(${host})] if ${isPlain} { var(${site}),map_str(${files.secure}) -m found }`;
+  const secure = `var(${site}),map_str(${files.secure})`;
+  const httpsRules = [
+    `http-request redirect code 308 prefix https://%[var(${host})] if ${isPlain} { ${secure} -m str yes }`,
+    String.raw`http-request return status 503 content-type text/plain string "This site requires HTTPS, and has no certificate yet.\n" if ${isPlain} { ${secure} -m found }`,
+  ];
   return [
     `http-request set-var(${host}) req.hdr(host),field(1,:),lower,rtrim(.)`,
     challengeRule(),
@@ -43,7 +47,7 @@ export function requestRules(
     `http-request deny deny_status 400${when(`{ req.fhdr(host) -m found } !{ req.fhdr(host) -m reg '${validHost}' }`)}`,
     ...clientRules(trust),
     ...(sites.some(({ aliases }) => aliases.length > 0) ? [aliasRedirect] : []),
-    ...(sites.some(({ tls }) => tls !== 'off') ? [httpsRedirect] : []),
+    ...(sites.some(({ tls }) => tls !== 'off') ? httpsRules : []),
     ...headerRules(trust.length > 0, when),
     ...relayRules(sites),
     `use_backend %[var(${site})] if ${isOurs}`,

@@ -26,8 +26,8 @@ export interface CertificateSource {
 }
 
 /**
- * Builds the TLS files for the sites. A domain is served on port 80 until it has a certificate, and is then redirected
- * to HTTPS.
+ * Builds the TLS files for the sites. Port 80 refuses the requests for an HTTPS site until it has a certificate, and
+ * then redirects them.
  */
 export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSource): TlsFiles {
   const certificates = new Map<string, string>();
@@ -38,6 +38,7 @@ export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSo
   for (const { name, tls, aliases } of sites.filter(({ wildcard }) => wildcard === undefined)) {
     const place = placeOfSite(name);
     if (place.kind === 'tcp' || tls === 'off') continue;
+    secure.set(backendOf(name), 'waiting');
     for (const domain of [place.domain, ...aliases]) {
       if (tls === 'acme' && held.thumbprint !== null) challenges.set(domain, held.thumbprint);
       const id = certificateId(tls, domain);
@@ -50,9 +51,9 @@ export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSo
       if (domain === place.domain) secure.set(backendOf(name), 'yes');
     }
   }
-  for (const { name, wildcard } of sites)
-    if (wildcard !== undefined && secure.has(backendOf(wildcard)))
-      secure.set(backendOf(name), 'yes');
+  for (const { name, tls, wildcard } of sites)
+    if (wildcard !== undefined && tls !== 'off')
+      secure.set(backendOf(name), secure.get(backendOf(wildcard)) ?? 'waiting');
   const addresses = [...byDomain.keys()].filter(isAddressName);
   const address = addresses.find((one) => held.isHere(one)) ?? addresses[0];
   // haproxy prefers a wildcard with an ECDSA key to an exact match with an RSA key, unless the wildcard excludes it.

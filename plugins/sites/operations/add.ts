@@ -195,7 +195,7 @@ function siteFields(given: Given, hasPort: boolean): object {
   const list = (words: readonly string[]): readonly string[] | undefined =>
     words.join() === 'none' ? undefined : words.flatMap((one) => one.split(','));
   const { port, lb, tls, aliases, allow, sticky, requestTimeoutMs } = given;
-  const { protocol, credentials, stripPrefix, forwardAuth, authHeaders } = given;
+  const { protocol, credentials, stripPrefix, forwardAuth, authHeaders, ignoreDomainRules } = given;
   return {
     ...definedFields({ port: hasPort ? port : undefined, lb, tls }),
     ...(aliases === undefined ? {} : { aliases: list(aliases) }),
@@ -209,6 +209,9 @@ function siteFields(given: Given, hasPort: boolean): object {
       ? {}
       : { forwardAuth: forwardAuth === 'none' ? undefined : forwardAuth }),
     ...(authHeaders === undefined ? {} : { authHeaders: list(authHeaders) }),
+    ...(ignoreDomainRules === undefined
+      ? {}
+      : { ignoreDomainRules: ignoreDomainRules || undefined }),
     ...(stripPrefix === undefined ? {} : { stripPrefix: stripPrefix || undefined }),
   };
 }
@@ -228,7 +231,7 @@ async function rowAfter(
     siteStatuses(node, clock.wallMs()).find((one) => one.row.name === name)?.row ?? null;
   const isDone = (): boolean => isSettled(node, row()?.certificate ?? null);
   if (!isPatient || isDone()) return row();
-  context.progress(`HTTP is available on ${row()?.balancers.join(', ')}; ordering a certificate`);
+  context.progress(`the site is set up on ${row()?.balancers.join(', ')}; ordering a certificate`);
   await waitAtMost(context, certificateMsMax, () => isDone() || null);
   return row();
 }

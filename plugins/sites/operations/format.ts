@@ -1,6 +1,20 @@
 /** Describes the details of a site. Use only type imports, because the CLI and the web UI load this file too. */
 import type { RejectedResponse } from '../schema/balancer-fact.ts';
-import type { CertificateRow, ManagedName, NameInDns } from './site-answers.ts';
+import type { CertificateRow, ManagedName, NameInDns, SiteRow, SiteRule } from './site-answers.ts';
+
+const ruleTitles: Readonly<Record<SiteRule['rule'], string>> = {
+  allow: 'allow list',
+  basicAuth: 'password',
+  forwardAuth: 'login',
+  include: 'haproxy rules',
+};
+
+/** Returns a text such as 'allow list, password (from example.com)', or '' if the host does not report the rules. */
+export function formatAccess({ access }: SiteRow): string {
+  if (access === undefined) return '';
+  const rules = access.map(({ rule, from }) => ruleTitles[rule] + (from ? ` (from ${from})` : ''));
+  return rules.length === 0 ? 'open' : rules.join(', ');
+}
 
 export function formatCertificateStatus(
   { state, reason, issuer, from, until, next }: CertificateRow,

@@ -3,6 +3,7 @@ import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
+import { inSameProject } from '../../../crdt/projects/ownership.ts';
 import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
 import { hostTakenBy } from '../plan/site-warnings.ts';
 
@@ -44,7 +45,7 @@ export function withoutTakenPorts(file: DesiredFile, inputs: PlanInputs | undefi
     );
     const taken = new Set(
       (sites.get(declared.name) ?? []).flatMap((one) => {
-        if (one.service === null || one.service.source === one.site.source) return [];
+        if (one.service === null || inSameProject(one.service, one.site)) return [];
         const service = { ...one.service, ports: published, publish };
         return portsToTake(one, service, inputs.hosts).map(({ name }) => name);
       }),

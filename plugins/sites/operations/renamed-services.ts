@@ -5,20 +5,22 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
+import { projectOf } from '../../../crdt/projects/project.ts';
 
 /**
  * Returns the writes that point sites at the new names of the services that pruning removes. A site must never publish
  * another program, so a service counts as renamed only if exactly one new service has its image, command and ports.
  */
 export function renamedServicePuts(
-  { sites, services }: EnvView,
+  view: EnvView,
   file: DesiredFile,
   source: string | undefined,
 ): readonly LeafPut[] {
-  const added = file.services.filter(({ name }) => !services.has(name));
-  return [...sites.values()].flatMap((site) => {
-    const old = services.get(site.service);
-    if (old === undefined || old.source !== source || site.source !== commandSource) return [];
+  if (source === undefined) return [];
+  const added = file.services.filter(({ name }) => !view.services.has(name));
+  return projectOf(view, source).sites.flatMap((site) => {
+    const old = view.services.get(site.service);
+    if (old === undefined || site.source !== commandSource) return [];
     if (file.sites?.some(({ name }) => name === site.name) === true) return [];
     if (file.services.some(({ name }) => name === old.name)) return [];
     const [renamed, other] = added.filter((one) => programOf(one) === programOf(old));

@@ -26,8 +26,17 @@ export interface SiteRow {
   readonly tls: string;
   /** The certificate for the site's main domain, or null if the site does not use HTTPS. */
   readonly certificate: CertificateRow | null;
-  /** The site's current URL, or null for a TCP port or a wildcard domain. */
+  /** The site's URL, or null for a TCP port or a wildcard domain. */
   readonly url: string | null;
+  /** The rules that restrict access. Omitted if the host does not report them. */
+  readonly access?: readonly SiteRule[];
+}
+
+export interface SiteRule {
+  /** The field that sets the rule. */
+  readonly rule: 'allow' | 'basicAuth' | 'forwardAuth' | 'include';
+  /** The site from which the rule is inherited, or null if it is the site's own. */
+  readonly from: string | null;
 }
 
 export interface SiteDetails extends SiteRow {
@@ -47,6 +56,8 @@ export interface SiteDetails extends SiteRow {
   readonly users?: readonly string[];
   /** The URL that must approve each request. */
   readonly forwardAuth?: string;
+  /** Set if the path does not inherit the access rules of its domain. */
+  readonly ignoreDomainRules?: boolean;
   readonly stripPrefix?: boolean;
   /** The key of host metadata by which load balancers prefer hosts. */
   readonly near?: string;

@@ -3,13 +3,14 @@ import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
 import { balancerTopic, type BalancerFact, describePortConflict } from '../schema/balancer-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
+import { accessRules, hasRule } from '../schema/access-rules.ts';
 import { certificateId } from '../schema/certificate-id.ts';
 import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
 import { isWildcard, readSiteName } from '../../../crdt/addresses/site-name.ts';
 import { poolKey, authPoolKey } from '../plan/render-balancer.ts';
 import { managesRecords } from '../dns/status.ts';
 import { certificateRows } from './certificate-rows.ts';
-import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
+import type { SiteOnHost, SiteRow } from './site-answers.ts';
 import type { Site } from '../schema/site.ts';
 import { ClusterError, invalid } from '../../../daemon/base/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -68,7 +69,10 @@ export function siteStatuses(node: NodeApi, nowMs: number): readonly SiteStatus[
       ...overall(node, one, hosts),
       tls: one.tls,
       certificate,
-      url: urlOf(one, certificate),
+      url: urlOf(one),
+      access: accessRules
+        .filter((rule) => hasRule(one.site, rule))
+        .map((rule) => ({ rule, from: one.inherited[rule] ?? null })),
     };
     return { one, balancers, hosts, row };
   });
@@ -177,9 +181,9 @@ function overall(
   return { state, reason: worst.reason, todo: worst.todo };
 }
 
-function urlOf({ place, site }: ResolvedSite, certificate: CertificateRow | null): string | null {
+function urlOf({ place, site, tls }: ResolvedSite): string | null {
   if (place.kind === 'tcp' || isWildcard(place.domain)) return null;
-  return `${certificate?.until == null ? 'http' : 'https'}://${site.name}`;
+  return `${tls === 'off' ? 'http' : 'https'}://${site.name}`;
 }
 
 /** Normalizes a site name. Throws INVALID if it is malformed. */

@@ -7,6 +7,7 @@ import { covers } from '../certificates/pem.ts';
 import { certificateStatuses } from '../certificates/status.ts';
 import { shownNamesMax } from '../certificates/store.ts';
 import { ClusterError, refuse } from '../../../daemon/base/errors.ts';
+import { refuseTakenDomains } from './domain-owners.ts';
 import { portClashes } from '../plan/site-warnings.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { apiDomains, apiService, apiSiteLevel } from '../../../crdt/addresses/api-site.ts';
@@ -27,9 +28,10 @@ export async function validateSites(
   file: string,
 ): Promise<void> {
   if (after.sites === undefined) return;
+  refuseTakenDomains(context, after);
   const node = nodeOf(context);
   const before = node.committedPlan()?.inputs;
-  const was = new Map(before?.sites?.map((site) => [site.name, site]));
+  const was = new Map((before ? resolveSites(before) : []).map(({ site }) => [site.name, site]));
   const changed = resolveSites(after).filter(({ site }) => !isSameValue(was.get(site.name), site));
   const known = new Set(before === undefined ? [] : portClashes(before));
   const withLines = changed.filter(

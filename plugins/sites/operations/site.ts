@@ -110,6 +110,7 @@ async function show(
     protocol: one.site.protocol ?? 'http',
     ...(one.site.basicAuth === undefined ? {} : { users: one.site.basicAuth.map(userOf) }),
     ...(one.site.forwardAuth === undefined ? {} : { forwardAuth: one.site.forwardAuth }),
+    ...(one.site.ignoreDomainRules && { ignoreDomainRules: true }),
     stripPrefix: one.site.isPrefixStripped === true,
     hosts: hosts.map(({ cause: _cause, ...host }) => {
       const { requests, errors = 0, open = 0 } = counts.get(host.host) ?? {};

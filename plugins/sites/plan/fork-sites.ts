@@ -1,4 +1,5 @@
 /** Expands a site with `forks` into one site and pool for each fork. All functions in this module are pure. */
+import { ownerOf } from '../../../crdt/projects/project.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import { forksTopic, maySiteServe, relayKey } from '../../forks/service.ts';
 import type { DesiredPool, DesiredSite } from '../schema/desired.ts';
@@ -10,6 +11,7 @@ export function forkSites(
   context: RenderContext,
 ): readonly { readonly site: DesiredSite; readonly pool: DesiredPool }[] {
   if (service === null || forkPort === undefined) return [];
+  const project = ownerOf(context.committed.inputs, service).name;
   const taken = new Set(context.committed.inputs.sites?.map(({ name }) => name.split('/')[0]));
   return context.facts(forksTopic).flatMap(({ owner, value }) => {
     const host = context.hosts.find(({ node, liveness }) => node === owner && liveness !== 'dead');
@@ -18,7 +20,7 @@ export function forkSites(
     return value.forks.flatMap((fork) => {
       const number = fork.relays[relayKey(service.name, forkPort.container)];
       const name = site.name.replace('*', fork.subdomain);
-      const isServed = fork.project === service.source && maySiteServe(site, fork);
+      const isServed = fork.project === project && maySiteServe(site, fork);
       if (!host || !address || number === undefined || !isServed || taken.has(name)) return [];
       taken.add(name);
       const key = `${fork.id}/${number}`;

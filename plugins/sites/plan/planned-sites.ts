@@ -10,6 +10,7 @@ import { resolveSites, balancersOf, domainsOf, type ResolvedSite } from '../sche
 import { changedFields } from '../../../daemon/plan/explain/version-diff.ts';
 import type { PlannedService } from '../../../daemon/plan/explain/planned-services.ts';
 import type { PluginSettings } from '../../../crdt/plugin-schema.ts';
+import { takenDomains } from './taken-domains.ts';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 
 export function plannedSites(
@@ -19,9 +20,18 @@ export function plannedSites(
 ): readonly PlannedService[] {
   const was = servedSites(before);
   const is = servedSites(after);
+  const taken = Map.groupBy(
+    before === null ? [] : takenDomains(before, after),
+    ({ to }) => to.name,
+  );
   return [...new Set([...was.keys(), ...is.keys()])].toSorted(compareText).flatMap((name) => {
     const line = lineOf(was.get(name), is.get(name), settings);
-    return line === null ? [] : [{ name: `site ${name}`, ...line }];
+    if (line === null) return [];
+    const loss = taken
+      .get(name)
+      ?.map((one) => `${one.loser.title} loses ${one.name}`)
+      .join(', ');
+    return { name: `site ${name}`, ...line, ...(loss !== undefined && { how: loss, loss }) };
   });
 }
 
@@ -53,7 +63,11 @@ function lineOf(
   if (was === undefined)
     return {
       what: `${targetOf(is)}, through ${formatHosts(is.hosts)}`,
-      how: describeTls(is) + (is.site.forwardAuth === undefined ? '' : '; requires a login'),
+      how: [
+        describeTls(is),
+        ...(is.site.forwardAuth === undefined ? [] : ['requires a login']),
+        ...describeInheritance(is),
+      ].join('; '),
     };
   const fields = changedFields(was.site, is.site).filter(
     (field) => !['id', 'source', 'service', 'port', 'lb', 'aliases', 'allow'].includes(field),
@@ -66,6 +80,7 @@ function lineOf(
   const news = [
     ...(targetOf(was) === targetOf(is) ? [] : [targetOf(is)]),
     ...(fields.length === 0 ? [] : [fieldTitles('site', fields)]),
+    ...(was.tls === is.tls || fields.includes('tls') ? [] : ['certificate']),
     ...listChange('aliases', 'aliases', 'none'),
     ...listChange('allow', 'allows', 'everyone'),
     ...(isMoved ? [`load balancers ${formatHosts(was.hosts)} → ${formatHosts(is.hosts)}`] : []),
@@ -74,6 +89,7 @@ function lineOf(
   const left = was.hosts.filter((host) => !is.hosts.includes(host));
   const how = [
     ...(was.tls === is.tls ? [] : [describeTls(is)]),
+    ...describeInheritance(is),
     left.length === 0
       ? 'without downtime'
       : hasManagedRecords(is, settings)
@@ -87,6 +103,11 @@ function targetOf({ site, port, isApi }: ResolvedSite): string {
   if (site.forks) return `routes to the forks of ${site.service}`;
   if (isApi) return 'publishes the web UI, API and registry of Trellis';
   return port === null ? 'has no backend' : `routes to ${site.service}:${port.container}`;
+}
+
+function describeInheritance({ inherited }: ResolvedSite): readonly string[] {
+  const sites = [...new Set(Object.values(inherited))];
+  return sites.length === 0 ? [] : [`inherits access rules from ${listed(sites)}`];
 }
 
 function formatHosts(names: readonly string[]): string {

@@ -15,6 +15,8 @@ import {
   balancersOf,
   type ResolvedSite,
 } from '../schema/resolve.ts';
+import { hasRule, siteAbove } from '../schema/access-rules.ts';
+import { otherOwner, siteOwner } from './taken-domains.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { servedSites, hasManagedRecords, type ServedSite } from './planned-sites.ts';
@@ -117,8 +119,8 @@ export function hostTakenBy(
 type Sites = ReadonlyMap<string, ServedSite>;
 
 /**
- * Warns about side effects of a plan on site clients: hosts that stop serving a site, and paths that lose their access
- * restrictions.
+ * Warns about side effects of a plan on site clients: hosts that stop serving a site, paths that lose their access
+ * restrictions, and effects on the sites of other projects.
  */
 export function siteSideEffects(
   before: PlanInputs | null,
@@ -126,7 +128,8 @@ export function siteSideEffects(
   settings: PluginSettings,
 ): readonly string[] {
   const [was, is] = [servedSites(before), servedSites(after)];
-  return [...hostsLeft(was, is, settings), ...opened(was, is)];
+  const shared = before === null ? [] : sharedDomains(before, after, [was, is]);
+  return [...hostsLeft(was, is, settings), ...opened(was, is, after), ...shared];
 }
 
 /**
@@ -157,32 +160,53 @@ const restrictions = [
   { field: 'allow', title: 'allow list', without: 'is open to everyone' },
   { field: 'forwardAuth', title: 'forwardAuth', without: 'requires no login' },
   { field: 'basicAuth', title: 'basicAuth', without: 'requires no password' },
+  { field: 'include', title: 'custom haproxy rules', without: 'refuses no requests' },
 ] as const;
 
-/**
- * Warns about paths that become unrestricted. Access rules are per site, so adding or removing a path site shifts
- * requests from or to its parent site, whose rules may differ.
- */
-function opened(was: Sites, is: Sites): readonly string[] {
-  const come = [...is.values()].flatMap(({ site }) => {
-    const above = was.has(site.name) ? undefined : siteAbove(site.name, is);
-    const lost = above && restrictions.find(({ field }) => above[field] && !site[field]);
+/** Warns about paths that lose a restriction, because they no longer inherit it or another site takes their requests. */
+function opened(was: Sites, is: Sites, after: PlanInputs): readonly string[] {
+  const lostBy = (from: ServedSite, to: ServedSite) =>
+    restrictions.filter(({ field }) => hasRule(from.site, field) && !hasRule(to.site, field));
+  const present = [...is].flatMap(([name, one]) => {
+    const earlier = was.get(name);
+    if (earlier !== undefined)
+      return lostBy(earlier, one).flatMap(({ field, title, without }) => {
+        const from = earlier.inherited[field];
+        if (from === undefined) return [];
+        return `site ${name} of ${siteOwner(after, one.site).title} ${without}: it no longer inherits the ${title} of ${from}`;
+      });
+    const above = name.includes('/') ? siteAbove(name, is) : undefined;
+    const [lost] = above === undefined ? [] : lostBy(above, one);
     if (lost === undefined) return [];
-    return `site ${site.name} ${lost.without}: the ${lost.title} of ${above?.name} does not apply to it`;
+    return `site ${name} ${lost.without}: it does not inherit the ${lost.title} of ${above?.site.name}`;
   });
-  const gone = [...was.values()].flatMap(({ site }) => {
-    const above = is.has(site.name) ? undefined : siteAbove(site.name, is);
-    const lost = above && restrictions.find(({ field }) => site[field] && !above[field]);
-    return lost ? `${site.name} will be served by site ${above.name}, which ${lost.without}` : [];
+  const gone = [...was].flatMap(([name, one]) => {
+    const above = is.has(name) ? undefined : siteAbove(name, is);
+    const [lost] = above === undefined ? [] : lostBy(one, above);
+    return lost ? `${name} will be served by site ${above?.site.name}, which ${lost.without}` : [];
   });
-  return [...come, ...gone];
+  return [...present, ...gone];
 }
 
-function siteAbove(name: string, sites: Sites): ResolvedSite['site'] | undefined {
-  const parts = name.split('/');
-  for (let count = parts.length - 1; count > 0; count--) {
-    const found = sites.get(parts.slice(0, count).join('/'));
-    if (found !== undefined) return found.site;
-  }
-  return undefined;
+/** Names the other project when a new site takes a part of its domain or wildcard, or restricts one of its paths. */
+function sharedDomains(
+  before: PlanInputs,
+  after: PlanInputs,
+  [was, is]: readonly [Sites, Sites],
+): readonly string[] {
+  return [...is].flatMap(([name, { site, inherited }]) => {
+    const earlier = was.get(name);
+    if (earlier === undefined) {
+      const above = siteAbove(name, was)?.site;
+      const loser = above && otherOwner([before, above], [after, site]);
+      if (loser === undefined) return [];
+      return `requests for ${name} will no longer reach ${loser.title}, which serves ${above?.name}`;
+    }
+    return restrictions.flatMap(({ field, title }) => {
+      const from = hasRule(earlier.site, field) ? undefined : is.get(inherited[field] ?? '')?.site;
+      const owner = from && otherOwner([after, site], [after, from]);
+      if (owner === undefined) return [];
+      return `site ${name} of ${owner.title} will inherit the ${title} of ${from?.name}`;
+    });
+  });
 }

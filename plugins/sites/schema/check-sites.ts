@@ -53,7 +53,7 @@ export function checkSites(
     settings: existing?.siteSettings ?? {},
     level: existing?.needs,
   });
-  for (const { site, field, words, ...details } of faults) {
+  for (const { site, field, words, rival: _rival, ...details } of faults) {
     const where = ['sites', keys.get(site) ?? site, ...(field === null ? [] : [field])];
     const service = file.sites.find(({ name }) => name === site)?.service ?? '';
     const isMissing = field === 'service' && !services.has(service);

@@ -17,7 +17,7 @@ import {
   readDomain,
   readSiteName,
 } from '../../../crdt/addresses/site-name.ts';
-import { pathMatches, siteProtocols, type Site, type SiteProtocol } from './site.ts';
+import { pathMatches, siteProtocols, type Site, type SiteFlag, type SiteProtocol } from './site.ts';
 import type { Form, Kind, Named, ObjectSpec } from '../../../crdt/kinds/field.ts';
 import {
   isText,
@@ -33,10 +33,8 @@ import { listForm, networksForm } from '../../../crdt/kinds/lists.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 import { named, references } from '../../../crdt/privileges/references.ts';
 
-export interface SiteSpec
-  extends
-    ObjectSpec,
-    Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped' | 'keepAuthorization' | 'forks'> {
+export interface SiteSpec extends ObjectSpec, Omit<Site, keyof Named | SiteFlag> {
+  readonly ignoreDomainRules?: boolean;
   readonly forks?: boolean;
   readonly keepAuthorization?: boolean;
   readonly isSticky?: boolean;
@@ -200,9 +198,9 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     allow: {
       title: 'allowed networks',
-      promotion: 'stays',
+      promotion: 'initial',
       about:
-        'The networks that may access the site. Other clients get status 403, or no connection on a TCP site. By default everyone is allowed.',
+        'The networks that may access the site. Other clients get status 403, or no connection on a TCP site. By default, a path has the networks of its domain, and other sites allow everyone.',
       example: '[10.0.0.0/8]',
       form: networksForm,
       ...routingOnly,
@@ -248,9 +246,9 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
     },
     basicAuth: {
       title: 'users and passwords',
-      promotion: 'stays',
+      promotion: 'initial',
       about:
-        'The users who may log in with HTTP basic authentication, each with a bcrypt or SHA-crypt hash from `trellis site hash-password`. By default no password is required.',
+        'The users who may log in with HTTP basic authentication, each with a bcrypt or SHA-crypt hash from `trellis site hash-password`. By default, a path has the users of its domain, and other sites require no password.',
       example: "['ann:$2a$06$Zk0uQ1lS8wq3nV5tY7xB2eJ4hR6mC9pD1fG3kL5oN7sT9vX0zA2cW']",
       form: basicAuth,
       level: 7,
@@ -286,6 +284,16 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: '[X-User]',
       form: listForm({ words: 'the name of a header', countMax: 30, read: readHeaderName }),
       level: 8,
+      ...routingOnly,
+    },
+    ignoreDomainRules: {
+      title: 'inheritance of access rules',
+      promotion: 'initial',
+      about:
+        'Keeps a site with a path from inheriting the access rules of its domain, so that only its own apply.',
+      example: 'true',
+      form: mark,
+      level: 10,
       ...routingOnly,
     },
     isPrefixStripped: {
@@ -358,6 +366,8 @@ function checkCombinations(spec: Partial<SiteSpec>, { fields, path, errors }: Fi
     report('forks', "only applies to a wildcard site, such as '*.preview.example.com'");
   if (spec.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
     report('stripPrefix', 'only applies to a site with a path, such as example.com/tool');
+  if (spec.ignoreDomainRules === true && (place.kind === 'tcp' || place.path === ''))
+    report('ignoreDomainRules', 'only applies to a site with a path, such as example.com/hooks');
   if (place.kind === 'tcp' || place.path === '')
     report('pathMatch', 'only applies to a site with a path, such as example.com/tool');
   if (place.kind === 'tcp' || place.path !== '' || isWildcard(place.domain))

@@ -1,5 +1,6 @@
 /** Fills in the defaults of sites: the service port, the certificate, and the hosts that serve each site. */
 import { compareText } from '../../../crdt/codec.ts';
+import { withInheritedRules, type SiteAccess } from './access-rules.ts';
 import { takesSitePorts, unlistedPortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { Service, ServicePort, ImageEntry } from '../../../crdt/objects.ts';
 import { placeOfSite, type SitePlace } from '../../../crdt/addresses/site-name.ts';
@@ -13,8 +14,7 @@ import { isComposeService } from '../../../crdt/projects/ownership.ts';
 /** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';
 
-export interface ResolvedSite {
-  readonly site: Site;
+export interface ResolvedSite extends SiteAccess {
   readonly place: SitePlace;
   /** The site's service, or null if it does not exist, in which case the site responds with 503. */
   readonly service: Service | null;
@@ -53,7 +53,7 @@ export function balancerRoles(host: RoleHolder | undefined): readonly string[] {
 }
 
 /**
- * Fills in the defaults of all sites and sorts them by name. Sites on one domain share load balancers and a
+ * Fills in the defaults and inherited access rules of all sites, and sorts them by name. Sites on one domain share load balancers and a
  * certificate, which are taken from the first site that specifies them.
  */
 export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite[] => {
@@ -62,8 +62,14 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
   const services = new Map(inputs.services.map((service) => [service.name, service]));
   const images = new Map(inputs.images?.map((image) => [image.reference, image]));
   const hasBalancers = inputs.hosts.some((host) => balancerRoles(host).includes(balancerRole));
-  const sorted = sites.toSorted((a, b) => compareText(a.name, b.name));
+  const all = withInheritedRules(sites);
+  const sorted = [...all.values()].map(({ site }) => site);
   const byDomain = Map.groupBy(sorted, ({ name }) => domainKey(name));
+  // A password or login that its own site asks for over HTTPS is never asked for over plain HTTP.
+  const hasSecureLogin = ({ basicAuth, forwardAuth }: SiteAccess['inherited']): boolean =>
+    [basicAuth ?? [], forwardAuth ?? []]
+      .flat()
+      .some((name) => tlsOf(all.get(name)!.site, byDomain.get(domainKey(name))!) !== 'off');
   const numbers = new Map(inputs.numbers);
   // Below the feature level for it, a port that only the site names has no cluster port.
   const portOf = (site: Pick<Site, 'port'>, service: Service): ServicePort | string =>
@@ -82,7 +88,7 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
     const port = portOf(url, service);
     return typeof port === 'string' ? { fault: port } : { auth: { service, port } };
   };
-  return sorted.map((site): ResolvedSite => {
+  return [...all.values()].map(({ site, inherited }): ResolvedSite => {
     const siblings = byDomain.get(domainKey(site.name)) ?? [site];
     const place = placeOfSite(site.name);
     const service = services.get(site.service) ?? null;
@@ -92,13 +98,13 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
     const role =
       siblings.find(({ lb }) => lb !== undefined)?.lb ??
       (hasBalancers ? balancerRole : (ownRole ?? balancerRole));
-    const tls = place.kind === 'tcp' ? 'off' : tlsOf(site, siblings);
+    const tls = place.kind === 'tcp' ? 'off' : tlsOf(site, siblings, hasSecureLogin(inherited));
+    const base = { site, inherited, place, service, role, tls };
     if (service === null && site.service === apiService)
-      return { site, place, service, port: null, fault: null, role, tls, isApi: true };
-    if (typeof port === 'string')
-      return { site, place, service, port: null, fault: port, role, tls };
+      return { ...base, port: null, fault: null, isApi: true };
+    if (typeof port === 'string') return { ...base, port: null, fault: port };
     const target = site.forks ? { port: null, forkPort: port } : { port };
-    return { site, place, service, ...target, fault: null, role, tls, ...authOf(site) };
+    return { ...base, ...target, fault: null, ...authOf(site) };
   });
 });
 
@@ -114,11 +120,10 @@ export function timeoutMsOf({ site, isApi }: ResolvedSite): number {
   return site.timeoutMs ?? (isApi ? 3_600_000 : siteTimeoutMsDefault);
 }
 
-function tlsOf(site: Site, siblings: readonly Site[]): string {
-  if (site.tls === 'off') return 'off';
+function tlsOf(site: Site, siblings: readonly Site[], isRequired = false): string {
   const whole = siblings.find(({ name }) => !name.includes('/'));
-  const named = siblings.map(({ tls }) => tls).find((tls) => tls !== undefined && tls !== 'off');
-  return site.tls === undefined && whole?.tls === 'off' ? 'off' : (named ?? 'acme');
+  if (!isRequired && (site.tls ?? whole?.tls) === 'off') return 'off';
+  return siblings.map(({ tls }) => tls).find((tls) => tls !== undefined && tls !== 'off') ?? 'acme';
 }
 
 export function domainKey(name: string): string {

@@ -5,7 +5,7 @@ import type { Problem } from '../../../crdt/document/problem.ts';
 import type { Service, ImageEntry } from '../../../crdt/objects.ts';
 import { domainKey, portOfSite } from './resolve.ts';
 import { isWildcard, placeOfSite } from '../../../crdt/addresses/site-name.ts';
-import type { Site, SiteSettings } from './site.ts';
+import type { Site, SiteFlag, SiteSettings } from './site.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import type { ErrorDetails } from '../../../crdt/file/file-tree.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
@@ -15,12 +15,11 @@ export interface SiteError extends ErrorDetails {
   /** The field with the error, or null if the error is in the site's name. */
   readonly field: string | null;
   readonly words: string;
+  /** The site that also has one of this site's aliases. */
+  readonly rival?: string;
 }
 
-type CheckedSite = Omit<
-  Site,
-  'id' | 'source' | 'isSticky' | 'isPrefixStripped' | 'keepAuthorization' | 'forks'
->;
+type CheckedSite = Omit<Site, 'id' | 'source' | SiteFlag>;
 
 export interface SiteContext {
   /** Looks up a service. Returns undefined if it does not exist, or null if it is invalid, which is reported elsewhere. */
@@ -51,7 +50,7 @@ export function siteErrors(
   const aliased = new Map<string, string>();
   return sites.flatMap((site) => {
     const siblings = byDomain.get(domainKey(site.name)) ?? [];
-    const found: (readonly [string | null, string | null, ErrorDetails?])[] = [
+    const found: (readonly [string | null, string | null, Partial<SiteError>?])[] = [
       serviceError(site, context),
       ['forwardAuth', authError(site, context)],
       [null, portError(site, hasDomains), { takenPort: site.name }],
@@ -62,7 +61,8 @@ export function siteErrors(
     for (const alias of site.aliases ?? []) {
       const other = byDomain.get(alias)?.[0]?.name ?? aliased.get(alias);
       aliased.set(alias, site.name);
-      if (other !== undefined) found.push(['aliases', `${alias} belongs to site ${other}`]);
+      if (other !== undefined)
+        found.push(['aliases', `${alias} belongs to site ${other}`, { rival: other }]);
     }
     return found.flatMap(([field, words, details]) =>
       words === null ? [] : [{ site: site.name, field, words, ...details }],
@@ -84,11 +84,19 @@ export function siteProblems(view: {
     settings: view.siteSettings ?? {},
     level: view.needs,
   });
-  return faults.map(({ site, field, words }) => {
+  const sourceOf = (site: string): string | undefined =>
+    view.services.get(view.sites.get(site)?.service ?? '')?.source;
+  return faults.map(({ site, field, words, rival = site }) => {
     const { id = null, service = '' } = view.sites.get(site) ?? {};
     const isLeft = field === 'service' && service !== apiService && !view.services.has(service);
     const needs = `site ${site} requires service ${service}; to keep the site available, deploy its new service without removing ${service}, and run \`trellis site add '${site}' --service NAME\`; if the site is no longer needed, run \`trellis site rm '${site}'\``;
-    return { kind: 'combined', object: id, detail: isLeft ? needs : `site ${site}: ${words}` };
+    const [own, other] = [sourceOf(site), sourceOf(rival)];
+    const owners =
+      own === undefined || other === undefined || own === other
+        ? ''
+        : `; ${site} leads to ${own} and ${rival} to ${other}, so choose another domain, or first remove the alias with \`trellis site add ${site} --alias none\` or the site with \`trellis site rm ${rival}\``;
+    const detail = isLeft ? needs : `site ${site}: ${words}${owners}`;
+    return { kind: 'combined', object: id, detail };
   });
 }
 

@@ -36,6 +36,8 @@ export interface Site extends Named {
   /** The URL that must approve each request, and more headers to copy from its response. */
   readonly forwardAuth?: string;
   readonly authHeaders?: readonly string[];
+  /** Keeps a path from inheriting the access rules of its domain; see `access-rules.ts`. */
+  readonly ignoreDomainRules?: true;
   readonly isPrefixStripped?: true;
   /** Matches the path by its characters, as other proxies do. By default, whole segments match in any spelling. */
   readonly pathMatch?: (typeof pathMatches)[number];
@@ -46,6 +48,14 @@ export interface Site extends Named {
   /** Custom configuration lines for the site's haproxy backend. */
   readonly include?: string;
 }
+
+/** The fields that a file may also set to false. */
+export type SiteFlag =
+  | 'isSticky'
+  | 'isPrefixStripped'
+  | 'keepAuthorization'
+  | 'forks'
+  | 'ignoreDomainRules';
 
 export const siteTimeoutMsDefault = 60_000;
 

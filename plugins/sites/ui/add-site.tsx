@@ -23,7 +23,8 @@ const hints = {
   role: 'The new service runs on hosts that have this role',
   tls: 'Use acme for an automatic certificate, or off for plain HTTP',
   aliases: 'Other domains that redirect to this site',
-  allow: 'Leave empty to allow all clients',
+  allow: 'Leave empty to allow all clients, or for a path, those of its domain',
+  takeFrom: 'To move a domain from another project, enter the name of that project',
   protocol: 'The protocol that the service uses; choose h2c for gRPC',
 } satisfies { [Key in keyof Params<'site/add'>]: string };
 
@@ -48,6 +49,7 @@ async function showPlan(password: string): Promise<void> {
       ...params,
       ...(hashed === null ? {} : { credentials: [hashed.entry] }),
       ...(draft('site.stripPrefix').value === '' ? {} : { stripPrefix: true }),
+      ...(draft('site.ignoreDomainRules').value === '' ? {} : { ignoreDomainRules: true }),
       noWait: true,
     },
     isToldInLines: true,
@@ -68,6 +70,7 @@ export function AddSite() {
   const password = useSignal('');
   const problem = useSignal<string | null>(null);
   const stripPrefix = draft('site.stripPrefix');
+  const ignoreDomainRules = draft('site.ignoreDomainRules');
   const bind = (name: keyof typeof hints) => ({ text: draft(`site.${name}`), hint: hints[name] });
   const isFilled = (name: keyof typeof hints): boolean => draft(`site.${name}`).value.trim() !== '';
   return (
@@ -101,6 +104,12 @@ export function AddSite() {
           text={password}
         />
         <Field label="Protocol" {...bind('protocol')} placeholder="http" choices={protocols} />
+        <Field label="Take from" {...bind('takeFrom')} />
+        <Check
+          word="Do not inherit access rules"
+          isOn={ignoreDomainRules.value !== ''}
+          onChange={(isOn) => (ignoreDomainRules.value = isOn ? 'yes' : '')}
+        />
         <Check
           word="Remove the path prefix from requests"
           isOn={stripPrefix.value !== ''}

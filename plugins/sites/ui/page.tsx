@@ -1,9 +1,10 @@
 /** The site list, with each site's status, service, load balancers and certificate. */
-import { formatCertificateStatus } from '../operations/format.ts';
+import { formatAccess, formatCertificateStatus } from '../operations/format.ts';
 import type { SiteRow } from '../operations/site-answers.ts';
 import { AddSite } from './add-site.tsx';
 import { SitePage, toneOf } from './site-page.tsx';
 import { at, route } from '../../../daemon/ui/route.ts';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import { useSites } from '../../../daemon/ui/projects/summary.tsx';
 import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
@@ -64,6 +65,7 @@ export function siteCells(row: SiteRow, isKnown: boolean) {
     Status: badge(state),
     Details: reason !== null && <Reason text={reason} todo={todo} />,
     Service: row.port === null ? service : <a href={at(['services', service])}>{service}</a>,
+    Access: capitalize(formatAccess(row)),
     'Load balancers': balancers.join(', ') || 'None',
     Certificate:
       certificate === null

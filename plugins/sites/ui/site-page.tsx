@@ -1,5 +1,6 @@
 /** The page of one site, with its load balancers, request counts, certificates and DNS records. */
 import {
+  formatAccess,
   formatCertificateStatus,
   formatDnsStatus,
   formatRejectedResponse,
@@ -81,6 +82,8 @@ function About({ site, tone }: PartProps) {
         {port === null ? service : <a href={at(['services', service])}>{service}</a>}
         {port !== null && ` on port ${port}`}
       </p>
+      {site.access !== undefined && <p>Access: {formatAccess(site)}</p>}
+      {site.ignoreDomainRules === true && <p>The access rules of the domain do not apply.</p>}
       <p>Allowed clients: {allow?.join(', ') ?? 'all'}</p>
       {aliases.length > 0 && <p>Redirects from: {aliases.join(', ')}</p>}
       {protocol !== 'http' && <p>Backend protocol: {protocol}</p>}

@@ -197,7 +197,9 @@ test(
             const isIn =
               to?.allow?.some((one) => one.startsWith(`${from}/`) || one === '127.0.0.0/8') ?? true;
             const answer = await haproxy.ask(`${host.toUpperCase()}:80`, { path: asked, from });
-            const expected = to === undefined ? 404 : isIn ? `site-${sites.indexOf(to)}` : 403;
+            const served = isIn ? `site-${sites.indexOf(to!)}` : 403;
+            // No site has a certificate.
+            const expected = to === undefined ? 404 : to.tls === 'off' ? served : 503;
             expect(
               answer.status === 200 ? answer.body : answer.status,
               `${host}${asked} from ${from}`,

@@ -298,15 +298,16 @@ backend rest
   http-request return status 200 content-type text/plain string rest
 `;
   const ours = site('a.test', {
-    tls: 'acme',
     include: ['http-request return status 200 content-type text/plain string ours'],
   });
-  await using haproxy = await startHaproxy({ sites: [ours], pools: [], trust: [] }, own);
+  const sites = [ours, site('secure.test', { tls: 'acme' })];
+  await using haproxy = await startHaproxy({ sites, pools: [], trust: [] }, own);
   const body = async (host: string, path = '/'): Promise<string> =>
     (await haproxy.ask(host, { path, headers: { 'x-forwarded-for': 'kept' } })).body;
   expect([
     await body('a.test'),
     await body('blog.test'),
     await body('c.test', '/.well-known/acme-challenge/x'),
-  ]).toEqual(['ours', 'blog kept', 'rest']);
+    await body('secure.test'),
+  ]).toEqual(['ours', 'blog kept', 'rest', expect.stringContaining('no certificate')]);
 });

@@ -18,8 +18,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { hashPassword } from '../../../plugins/sites/operations/site.ts';
 import { backendStats, readCheckResults, ErrorStreaks } from '../../../plugins/sites/host/stats.ts';
 import { runProbe } from '../../../plugins/docker/status/health.ts';
+import { desiredSite } from '../../../plugins/sites/plan/render-balancer.ts';
+import { resolveSites } from '../../../plugins/sites/schema/resolve.ts';
 import { eventually } from '../../await.ts';
-import { candidate, freePort, site, startHaproxy } from './haproxy.ts';
+import { candidate, freePort, site, startHaproxy, thumbprint } from './haproxy.ts';
 import { listen, routes, selfSigned, serve } from './instances.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { systemClock } from '../../../daemon/base/clock.ts';
@@ -170,6 +172,70 @@ test("admits only a site's own basicAuth users, and hides the password from the 
         status === 200 ? { status, body: '' } : { status },
       );
     }
+});
+
+test("applies a domain's access rules to its paths, unless they opt out", async () => {
+  const port = await freePort();
+  await serve(1, port, ({ url }, response) => response.end(url));
+  const stored = Object.entries({
+    'a.test': {
+      allow: ['127.0.0.2/31'],
+      basicAuth: [`ann:${await hashPassword('sesame')}`],
+      include: 'acl banned src 127.0.0.3\nhttp-request deny deny_status 429 if banned',
+    },
+    'a.test/api': {},
+    'a.test/hooks': { ignoreDomainRules: true },
+    // Its authentication service does not exist.
+    'b.test': { forwardAuth: 'http://sso:80/' },
+    'b.test/api': {},
+  }).map(([name, fields]) => ({ name, service: 'web', tls: 'off', ...fields }));
+  const services = [{ name: 'web', ports: [{ name: 'http', container: 80, protocol: 'tcp' }] }];
+  const sites = resolveSites({ sites: stored, services, hosts: [] } as never).map((one) =>
+    desiredSite(one, new Set(['web/http'])),
+  );
+  await using haproxy = await startHaproxy({ ...routes(port, [candidate(1)]), sites });
+  const login = { authorization: `Basic ${btoa('ann:sesame')}` };
+  for (const [host, path, from, headers, status] of [
+    ['a.test', '/api/x', '127.0.0.2', login, 200],
+    ['a.test', '/api/x', '127.0.0.2', {}, 401],
+    ['a.test', '/api/x', '127.0.0.9', login, 403],
+    ['a.test', '/api/x', '127.0.0.3', login, 429],
+    ['a.test', '/hooks/x', '127.0.0.9', {}, 200],
+    ['a.test', '/hooks/../api/x', '127.0.0.9', {}, 400],
+    ['b.test', '/api/x', '127.0.0.2', {}, 503],
+  ] as const)
+    expect(await haproxy.ask(host, { path, from, headers }), `${host}${path}`).toMatchObject({
+      status,
+    });
+});
+
+test('answers only ACME challenges over plain HTTP while an HTTPS site has no certificate', async () => {
+  const port = await freePort();
+  const reached: unknown[] = [];
+  await serve(1, port, ({ headers }, response) => response.end(String(reached.push(headers.host))));
+  const secure = { pool: 'web/http', tls: 'acme' };
+  const sites = [
+    site('a.test', { ...secure, basicAuth: [`ann:${await hashPassword('sesame')}`] }),
+    site('uploaded.test', { ...secure, tls: 'office' }),
+    site('*.b.test', secure),
+    site('fork.b.test', { ...secure, wildcard: '*.b.test' }),
+    site('plain.test', { pool: 'web/http' }),
+  ];
+  const trust = ['127.0.0.7/32'];
+  await using haproxy = await startHaproxy({ ...routes(port, [candidate(1)]), sites, trust });
+  const claim = { 'x-forwarded-proto': 'https' };
+  for (const host of ['a.test', 'uploaded.test', 'any.b.test', 'fork.b.test'])
+    for (const headers of [{}, claim, { authorization: `Basic ${btoa('ann:sesame')}` }]) {
+      const answer = await haproxy.ask(host, { headers });
+      expect([answer.status, answer.headers['www-authenticate']], host).toEqual([503, undefined]);
+      expect(answer.body).toContain('has no certificate yet');
+    }
+  const challenge = await haproxy.ask('a.test', { path: '/.well-known/acme-challenge/token' });
+  expect(challenge.body).toBe(`token.${thumbprint}`);
+  await haproxy.ask('plain.test');
+  // A trusted proxy has terminated TLS.
+  await haproxy.ask('uploaded.test', { from: '127.0.0.7', headers: claim });
+  expect(reached).toEqual(['plain.test', 'uploaded.test']);
 });
 
 test("strips the prefix from requests and adds it to the service's redirects", async () => {

@@ -228,3 +228,21 @@ test('a path matches as it does in the proxy, and keeps that below level 9 only 
   expect(text.match(/prefix|subpaths/g)).toEqual(['prefix']);
   expect(notes.join()).toContain('level 9`: pathMatch of a.test/api');
 });
+
+test('a path without the middleware of its domain stays without it', () => {
+  const { sites } = project([
+    ...traefik('m.forwardauth.address=http://sso'),
+    `${router}2.rule=Host(\`a.test\`) && PathPrefix(\`/hooks\`)`,
+  ]);
+  expect(sites).toMatchObject({ 'a.test/hooks': { ignoreDomainRules: true } });
+});
+
+test('below feature level 10, a path inherits the rules that its file tells it to ignore', () => {
+  const text = JSON.stringify({
+    sites: { 'a.test/x': { service: 'web', ignoreDomainRules: true } },
+  });
+  const older = withoutNewLimits(text, 9);
+  expect(JSON.parse(older.text)).toEqual({ sites: { 'a.test/x': { service: 'web' } } });
+  expect(older.notes.join()).toContain('level 10`: ignoreDomainRules of a.test/x');
+  expect(withoutNewLimits(text, 10).text).toBe(text);
+});

@@ -266,10 +266,10 @@ test('warns when adding or removing a path bypasses an allowlist', async () => {
   const closed = '{ service: shop, tls: off, allow: 10.0.0.0/8 }';
   const open = '{ service: shop, tls: off }';
   const come = await apply(
-    `a.test: ${closed}, a.test/x/y: ${open}, b.test: ${open}, b.test/admin: ${closed}`,
+    `a.test: ${closed}, a.test/x/y: { service: shop, ignoreDomainRules: true }, a.test/z: ${open}, b.test: ${open}, b.test/admin: ${closed}`,
   );
   expect(come.plan?.warnings).toEqual([
-    'site a.test/x/y is open to everyone: the allow list of a.test does not apply to it',
+    'site a.test/x/y is open to everyone: it does not inherit the allow list of a.test',
   ]);
   const gone = await run<SiteAddAnswer>('site/rm', { site: 'b.test/admin', dryRun: true });
   expect(gone.warnings).toContain(
@@ -387,9 +387,14 @@ test.each([users, 'protocol: https', 'stripPrefix: true', 'near: dc'])(
   },
 );
 
-test('warns about a path without a password below a password-protected site', async () => {
-  const { plan } = await apply(`a.test: { service: shop, ${users} }, a.test/x: { service: shop }`);
-  expect(plan?.warnings).toEqual([expect.stringContaining('site a.test/x requires no password')]);
+test('passes a password on to a path below feature level 10, which only the opt-out needs', async () => {
+  node.doc.edit(session.id, 'level', [levelPut(9)]);
+  const sites = (more: string): string =>
+    `a.test: { service: shop, ${users} }, a.test/x: { service: shop${more} }`;
+  expect(lines(await apply(sites('')))[1]).toContain('inherits access rules from a.test');
+  await expect(apply(sites(', ignoreDomainRules: true'))).rejects.toMatchObject({
+    code: 'LEVEL_TOO_LOW',
+  });
 });
 
 test.each([
