@@ -11,7 +11,7 @@ import { hotfixesOf } from './operations/differences.ts';
 import { beforeEdit } from './rules/direct-edits.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { variablesPointer, localVariables } from '../../crdt/file/project-origin.ts';
-import { settingsOf } from '../../crdt/file/project-settings.ts';
+import { ownerOf } from '../../crdt/projects/project.ts';
 import { equalLeaves, type LeafPut, type LeafValue } from '../../crdt/document/leaves.ts';
 import { renamed, snapshotOf } from './model/fields.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
@@ -74,7 +74,8 @@ function localVariablePuts(
     if ((env === undefined || given.was !== undefined) && view.services.has(name)) return [];
     // A removed variable stays listed, because a rollback can bring it back.
     // One that is stored for the service keeps the origin that it was given.
-    const stored = settingsOf(view, view.services.get(name)?.source ?? '').overrides.get(name);
+    const service = view.services.get(name);
+    const stored = service && ownerOf(view, service).settings.overrides.get(name);
     const removed = localVariables(view, name).filter(
       (one) => !Object.hasOwn(env ?? {}, one) || stored?.has(one),
     );

@@ -114,18 +114,11 @@ sites:
     );
     await build(staging, 3, 'rebuilt');
     await on(staging, 'trellis image push demo/shop:3');
-    // Production already has its domain, without TLS, so that no certificate is ordered.
-    await on(
-      prod,
-      'trellis site add example.com --service shop-web --lb main --tls off --yes --confirm-env prod',
-    );
     const promote = [
       'promote',
       'blog',
       '--site',
       'test.example.com=example.com',
-      '--take',
-      'sites',
       '--yes',
       '--wait',
     ];

@@ -1,6 +1,6 @@
 /** What a change leaves out of an environment's sites. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
-import { firstLevel } from '../../../crdt/levels.ts';
+import { boundariesLevel, firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { snapshotOf, where, type Fields } from './fields.ts';
 import { objectPath, ownerOf } from './paths.ts';
@@ -26,5 +26,6 @@ export function withoutApiSites(view: EnvView, fields: Fields): Fields {
 
 /** Whether every host of the environment can promote a change that has this field. */
 export function isSupported({ needs = firstLevel }: EnvView, path: string): boolean {
+  if (/^sites\/[^/]+\/(allow|basicAuth)$/.test(path)) return needs >= boundariesLevel;
   return needs >= promotedTlsLevel || !/^sites\/[^/]+\/tls$/.test(path);
 }

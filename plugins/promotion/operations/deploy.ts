@@ -2,6 +2,7 @@
 import { equalLeaves, promotionSource, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
+import { isProjectStorage } from '../../../crdt/projects/ownership.ts';
 import { ClusterError } from '../../../daemon/base/errors.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
@@ -91,7 +92,7 @@ export async function deploy(
     stays: stays.slice(0, rowsMax),
     values: isViewer ? rows.map(({ name, state }) => ({ name, state })) : rows,
     questions,
-    warnings: [...(review.warnings ?? []), ...newObjectWarnings(node, merged.writes, stays)],
+    warnings: [...(review.warnings ?? []), ...newProjectWarnings(node, merged.writes)],
     // A hash of a hidden value would let a viewer test guesses.
     digest: digestOf([...(isViewer ? merged.writes.keys() : merged.writes)]),
     plan: null,
@@ -205,19 +206,12 @@ function withOwnHosts(node: NodeApi, fields: Fields, given: Readonly<Record<stri
   return { writes, set, questions };
 }
 
-/** `stays` has the fields that the source sets and the target does not get. */
-function newObjectWarnings(
-  node: NodeApi,
-  writes: Fields,
-  stays: readonly string[],
-): readonly string[] {
+function newProjectWarnings(node: NodeApi, writes: Fields): readonly string[] {
   return [...writes].flatMap(([path, [, to]]) => {
-    const { kind, name, pointer } = placeOf(path) ?? {};
+    const { kind, name = '', pointer } = placeOf(path) ?? {};
     if (pointer !== '' || to !== true) return [];
-    const rules = ['allow', 'basicAuth'].filter((field) => stays.includes(`${path}/${field}`));
-    if (kind === 'site' && rules.length > 0)
-      return `site ${name} will be open to all clients, because each environment sets its own ${listed(rules)}; restrict it with \`trellis site add\``;
-    const isProject = kind === 'storage' && writes.get(`${path}/source`)?.[1] === name;
+    const source = String(writes.get(`${path}/source`)?.[1]);
+    const isProject = kind === 'storage' && isProjectStorage({ name, source });
     if (isProject && !writes.has(`${path}/isExclusive`) && envMembers(node).length > 1)
       return `project ${name} will not be replicated or fail over, because it was first applied where no host could hold leases; to avoid that, apply its file in ${node.env} before you promote it`;
     return [];

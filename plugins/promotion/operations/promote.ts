@@ -21,6 +21,7 @@ import { hasChange, ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts'
 import type { Merged } from '../model/merge.ts';
 import { imagePrefix, isCovered, ownerOf } from '../model/paths.ts';
 import { settingPut, type Offer, entryPut, offerOf } from '../model/records.ts';
+import { openSiteWarnings, withAccessRules } from '../model/site-access.ts';
 import { isInEffect, undoneOf } from '../model/undone.ts';
 import { confirmUntested, untestedIn } from '../rules/untested.ts';
 import { fileSource, localSource, openSource, type Source } from '../sources.ts';
@@ -69,7 +70,11 @@ export async function promote(
   const view = node.envView();
   const pairs = sitePairs(given.site);
   const sites = new Map([...ledgerOf(view).sites, ...pairs]);
-  const { steps, dependencyOf } = stepsOf(view, chosen, sites);
+  const { steps: published, dependencyOf } = stepsOf(view, chosen, sites);
+  const isIncoming = source.name !== node.env;
+  const original = isIncoming ? source.context && nodeOf(source.context).envView() : undefined;
+  const envs = { target: view, source: original, sites };
+  const steps = withAccessRules(published, envs);
   const review = (merged: Merged): ReturnType<Deployment['review']> => {
     const untested =
       source.isPreviousLink === true ? new Map() : untestedIn(node, merged.writes, sites);
@@ -87,7 +92,11 @@ export async function promote(
         ...supportQuestions(view, offers),
         ...siteQuestions(view, merged.writes, new Set(paths)),
       ],
-      warnings: [...warnings, ...rebuiltImages(source, merged.writes)],
+      warnings: [
+        ...warnings,
+        ...rebuiltImages(source, merged.writes),
+        ...(isIncoming ? openSiteWarnings(merged.writes, envs) : []),
+      ],
       start: async () => {
         const override = confirmUntested(context, untested);
         await chosen.publish?.();
@@ -96,7 +105,6 @@ export async function promote(
     };
   };
   const deployment = { source, offers, steps, sites, dependencyOf, review };
-  const isIncoming = source.name !== node.env;
   return await deploy(context, given, { ...deployment, isIncoming }).catch((error: unknown) => {
     if (!(error instanceof ClusterError) || error.code !== 'SERVICE_FAILED') throw error;
     // There is no answer to carry the warnings, and one of them may explain the failure.

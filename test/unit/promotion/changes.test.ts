@@ -135,14 +135,14 @@ test('a draft changes nothing until it is promoted in its own environment', asyn
   expect((await chain.refused('cluster/promote', { what: ['next'] })).message).toContain(
     'is a draft',
   );
-  const sites = { 'example.com': { service: 'shop', lb: 'web', allow: ['10.0.0.0/8'] } };
+  const sites = { 'example.com': { service: 'shop', lb: 'web', aliases: ['www.example.com'] } };
   const site = {
     ...fileOf({ ...withShop({ ports: [{ container: 80 }] }), sites }),
     env: 'staging',
     draft: 'next',
   };
   expect((await chain.refused('desired/apply', site)).message).toContain(
-    'cannot hold sites/example.com/allow',
+    'cannot hold sites/example.com/aliases',
   );
   await chain.call('change/rm', { name: 'idea', env: 'staging' });
   await chain.promote({ what: ['next'] }, { host: 1 });

@@ -99,7 +99,7 @@ describe('a promotion', () => {
     expect(chain.view().values.get('sender')?.own).toBe('orders');
     expect(chain.view().secrets.get('key')?.version).toBeDefined();
     expect([...chain.view().sites.keys()]).toEqual(['example.com']);
-    expect(chain.view().sites.get('example.com')?.allow ?? []).toEqual([]);
+    expect(chain.view().sites.get('example.com')?.allow).toEqual(['10.0.0.0/8']);
 
     // The domain and the variable are not asked for again.
     const sites = { 'test.example.com': { service: 'shop', lb: 'web', sticky: true } };
@@ -120,6 +120,10 @@ describe('a promotion', () => {
         to: 'prod-db',
         cause: 'set in each environment',
       },
+      expect.objectContaining({
+        path: 'sites/example.com/allow',
+        cause: 'set in each environment',
+      }),
     ]);
   });
 

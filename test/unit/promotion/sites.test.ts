@@ -26,13 +26,100 @@ describe('a new site', () => {
   test('gets the default TLS mode with --keep, and the preview names what it lacks', async () => {
     const chain = await deployed();
     await chain.apply('staging', withSite({ tls: 'off', allow: ['10.0.0.0/8'] }));
-    const line = 'promote --site test.example.com=example.com --keep sites/example.com/tls --yes';
+    const keep = '--keep sites/example.com/tls --keep sites/example.com/allow';
+    const line = `promote --site test.example.com=example.com ${keep} --yes`;
     const { out, error } = await cli(chain, `${line} --dry-run`);
-    expect(out + error).toContain('not promoted: sites/example.com/tls, sites/example.com/allow\n');
-    expect(out + error).toContain('warning: site example.com will be open to all clients');
+    expect(out + error).toContain('not promoted: sites/example.com/allow, sites/example.com/tls\n');
+    expect(out + error).toContain(
+      'warning: site example.com will not be restricted by the allow that it has in staging',
+    );
     expect((await cli(chain, line)).exit).toBe(0);
     expect(chain.view().sites.get('example.com')?.tls).toBeUndefined();
   });
+});
+
+describe('a protected site', () => {
+  const rules = { allow: ['10.0.0.0/8'], basicAuth: [`ann:$2y$05$${'a'.repeat(53)}`] };
+
+  test('keeps its access rules, which each environment can then change', async () => {
+    const chain = await deployed();
+    await chain.apply('staging', withSite(rules));
+    expect((await chain.promote({ site })).warnings).toEqual([]);
+    expect(chain.view().sites.get('example.com')).toMatchObject(rules);
+    await chain.apply('staging', withSite({ timeout: '5m' }));
+    await chain.promote();
+    expect(chain.view().sites.get('example.com')).toMatchObject({ ...rules, timeoutMs: 300_000 });
+  });
+
+  test('keeps the rules that its change set lacks, as every one does below feature level 10', async () => {
+    const chain = await deployed();
+    await chain.apply('staging', withSite({}));
+    await chain.call('change/publish', { name: 'v2', env: 'staging' });
+    await chain.apply('staging', withSite(rules));
+    await chain.promote({ site });
+    expect(chain.view().sites.get('example.com')).toMatchObject(rules);
+  });
+
+  test('has its rules in a change set from feature level 10', async () => {
+    const chain = await deployed();
+    await chain.apply('staging', withSite(rules));
+    const hasRules = (needs: number): boolean[] =>
+      Object.keys(rules).map((rule) =>
+        waitingOf({ ...chain.view('staging'), needs }).has(`sites/test.example.com/${rule}`),
+      );
+    expect([...hasRules(9), ...hasRules(10)]).toEqual([false, false, true, true]);
+  });
+
+  test('keeps the rules that it inherits from a domain which is not promoted', async () => {
+    const chain = await deployed();
+    const sites = {
+      'test.example.com': { service: 'shop', ...rules },
+      'test.example.com/admin': { service: 'shop' },
+    };
+    await chain.apply('staging', { ...withSite({}), sites });
+    await chain.promote({
+      site: { 'test.example.com/admin': 'example.com/admin' },
+      stay: ['sites/test.example.com'],
+    });
+    expect([...chain.view().sites.values()]).toMatchObject([
+      { name: 'example.com/admin', ...rules },
+    ]);
+  });
+
+  test('cannot get its rules from a draft once it exists', async () => {
+    const chain = await deployed();
+    await chain.apply('staging', withSite({}));
+    const draft = {
+      ...fileOf(withSite({ ...rules, sticky: true })),
+      env: 'staging',
+      draft: 'next',
+    };
+    expect((await chain.refused('desired/apply', draft)).message).toContain(
+      'cannot hold sites/test.example.com/allow',
+    );
+  });
+
+  test('is refused while the target lacks its authentication service', async () => {
+    const chain = await deployed();
+    const web = { ports: [{ container: 80 }] };
+    await chain.apply('staging', {
+      ...withSite({ forwardAuth: 'http://sso:80/' }),
+      ...withShop(web, { sso: { role: 'web', image: 'demo/sso:1', ...web } }),
+    });
+    const { message } = await chain.refused('cluster/promote', { site, stay: ['services/sso'] });
+    expect(message).toContain('there is no service named sso');
+    expect(chain.view().sites.size).toBe(0);
+  });
+});
+
+test("a promotion does not take another project's domain, even with --take", async () => {
+  const chain = await deployed();
+  const blog = { role: 'web', image: 'demo/blog:1', ports: [{ container: 80 }] };
+  const own = { services: { blog }, sites: { 'example.com': { service: 'blog' } } };
+  await chain.apply('prod', own, { source: 'blog.yaml' });
+  await chain.apply('staging', withSite({}));
+  const { message } = await chain.refused('cluster/promote', { site, take: ['sites'] });
+  expect(message).toContain('example.com belongs to service blog');
 });
 
 test('a new site with a certificate that the target lacks is a question', async () => {
