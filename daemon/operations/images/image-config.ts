@@ -271,5 +271,3 @@ export async function expectedImages(
       puts.push(settingPut(['exposed', imageKey(tag)], ports));
   return withKeptVersions(node, puts);
 }
-
-export { completeImagePuts as withImagePorts };

@@ -14,7 +14,8 @@ import { migrationOf } from '../rollout/migrations.ts';
 import { isJob } from '../render/render-settings.ts';
 import { withContainerSettingsOf } from '../rollout/revisions.ts';
 import { previousVersionName, describeVersionChanges, type Version } from './version-diff.ts';
-import { imageOf, rolloutOf } from '../rollout/rollout-records.ts';
+import { rolloutOf } from '../rollout/rollout-records.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 export interface PlannedService {
   /** The service name. Storage is prefixed with its kind, as in 'storage shop'. */

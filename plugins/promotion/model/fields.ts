@@ -119,7 +119,7 @@ export function imagePathIn(view: EnvView, service: Service): string {
 export function imagePathOf(
   path: string,
   value: LeafValue,
-  among: Snapshot | Fields = new Map(),
+  among: Snapshot | Fields,
 ): string | null {
   if (typeof value !== 'string') return null;
   const service = /^services\/([^/]+)\/image$/.exec(path)?.[1];

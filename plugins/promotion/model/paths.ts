@@ -95,5 +95,3 @@ export function isCovered(path: string, prefixes: ReadonlySet<string>): boolean 
     if (prefixes.has(path.slice(0, end))) return true;
   return false;
 }
-
-export const imagePrefix = 'images/';

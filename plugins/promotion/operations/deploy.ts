@@ -26,7 +26,7 @@ import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import { tryDocument } from '../../../daemon/operations/edit-document.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 import { notFound } from '../../../daemon/base/only-match.ts';
-import { withImagePorts } from '../../../daemon/operations/images/image-config.ts';
+import { completeImagePuts } from '../../../daemon/operations/images/image-config.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 
@@ -105,7 +105,7 @@ export async function deploy(
   const [text, fileName] = [objects.text(), `the result of ${listed(changes)} in ${node.env}`];
   await parse(context, node, { text, fileName, set });
   const images = objects.puts.filter(({ pointer }) => pointer.startsWith('/images/'));
-  const imagePuts = await withImagePorts(context, images);
+  const imagePuts = await completeImagePuts(context, images);
   const extraPuts = [...objects.puts, ...imagePuts, ...choices.puts, ...review.puts];
   const { plan, hash, unused } = await applyParsed(
     context,

@@ -19,7 +19,7 @@ import {
 } from '../model/fields.ts';
 import { hasChange, ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts';
 import type { Merged } from '../model/merge.ts';
-import { imagePrefix, isCovered, ownerOf } from '../model/paths.ts';
+import { isCovered, ownerOf, imageTitle, isImagePath } from '../model/paths.ts';
 import { settingPut, type Offer, entryPut, offerOf } from '../model/records.ts';
 import { openSiteWarnings, withAccessRules } from '../model/site-access.ts';
 import { isInEffect, undoneOf } from '../model/undone.ts';
@@ -36,6 +36,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 import { commit, proposePresent } from '../../../daemon/operations/planning/planning.ts';
 import { waitForServices, watchMsDefault } from '../../../daemon/operations/services/waiting.ts';
+import { localFields } from '../model/images.ts';
 
 type Given = ParamsOf<(typeof commands)['promote']>;
 
@@ -253,7 +254,7 @@ function stepsOf(
 ): Required<Pick<Deployment, 'steps' | 'dependencyOf'>> {
   const all = [...new Set([...source.offers, ...offers])].map((offer) => ({
     name: offer.change.name,
-    fields: renamed(offer.change.fields, sites),
+    fields: localFields(view, offer.change.fields, sites),
     isChosen: offers.includes(offer),
     isHere: hasChange(ledgerOf(view), offer.change.id),
     undone: undoneOf(view).get(offer.change.id),
@@ -261,7 +262,9 @@ function stepsOf(
   const steps = all.flatMap(({ fields, isChosen, undone }, index) => {
     if (!isChosen) return [];
     if (undone !== undefined) {
-      const images = [...undone].map((path) => imagePathOf(path, fields.get(path)?.[1] ?? null));
+      const images = [...undone].map((path) =>
+        imagePathOf(path, fields.get(path)?.[1] ?? null, fields),
+      );
       return where(fields, (path) => undone.has(path) || images.includes(path));
     }
     const later = all.slice(index + 1).filter(({ isHere }) => isHere);
@@ -282,12 +285,10 @@ function stepsOf(
 function rebuiltImages({ context, name }: Source, writes: Fields): readonly string[] {
   const there = context && snapshotOf(nodeOf(context).envView());
   return [...writes]
-    .filter(
-      ([path, [, to]]) => path.startsWith(imagePrefix) && !equalLeaves(there?.get(path) ?? to, to),
-    )
+    .filter(([path, [, to]]) => isImagePath(path) && !equalLeaves(there?.get(path) ?? to, to))
     .map(
       ([path]) =>
-        `${path.slice(imagePrefix.length)} has since been rebuilt in ${name}; the published image is deployed`,
+        `${imageTitle(path)} has since been rebuilt in ${name}; the published image is deployed`,
     );
 }
 
@@ -310,9 +311,9 @@ function entryPuts(
     const kept: string[] = [];
     for (const [path, [from]] of merged.writes)
       if (step.get(ownerOf(path))?.[1] === null && !step.has(path)) before.set(path, from);
-    for (const [path, [from, to]] of renamed(offer.change.fields, sites)) {
+    for (const [path, [from, to]] of localFields(view, offer.change.fields, sites)) {
       const own = values.get(path) ?? null;
-      const image = imagePathOf(path, own);
+      const image = imagePathOf(path, own, values);
       if (!step.has(path) || isCovered(path, skipped)) {
         kept.push(path);
         continue;

@@ -22,6 +22,7 @@ import { listed } from '../../../crdt/listed.ts';
 import { servedSites, hasManagedRecords, type ServedSite } from './planned-sites.ts';
 import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
 import type { PluginSettings } from '../../../crdt/plugin-schema.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 export function siteWarnings(inputs: PlanInputs): readonly string[] {
   const own = resolveSites(inputs).flatMap((one) => {
@@ -47,7 +48,7 @@ function undeclaredPort(
   { images }: PlanInputs,
 ): readonly string[] {
   if (service === null || port === null || service.ports.includes(port)) return [];
-  const image = images?.find(({ reference }) => reference === service.image);
+  const image = imageOf(service, images);
   const declared = [...service.ports, ...unlistedPortsOf(service, image)].flatMap((one) =>
     one.protocol === 'tcp' ? one.container : [],
   );

@@ -9,6 +9,7 @@ import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { SiteSpec } from './kind.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 type KnownService = NonNullable<ReturnType<SiteContext['service']>>;
 
@@ -49,7 +50,10 @@ export function checkSites(
   }
   const faults = siteErrors(file.sites, {
     service: (name) => services.get(name),
-    image: (reference) => existing?.images?.get(reference),
+    image: ({ name, image }) => {
+      const { source } = (existing?.services.get(name) ?? {}) as { readonly source?: string };
+      return imageOf({ image, source }, existing?.images);
+    },
     settings: existing?.siteSettings ?? {},
     level: existing?.needs,
   });

@@ -10,6 +10,7 @@ import { isRented } from '../../../crdt/rented-hosts.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 import { isComposeService } from '../../../crdt/projects/ownership.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';
@@ -60,7 +61,6 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
   const { sites = [] } = inputs;
   if (sites.length === 0) return [];
   const services = new Map(inputs.services.map((service) => [service.name, service]));
-  const images = new Map(inputs.images?.map((image) => [image.reference, image]));
   const hasBalancers = inputs.hosts.some((host) => balancerRoles(host).includes(balancerRole));
   const all = withInheritedRules(sites);
   const sorted = [...all.values()].map(({ site }) => site);
@@ -76,7 +76,7 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
     portOfSite(
       site,
       service,
-      images.get(service.image),
+      imageOf(service, inputs.images),
       numbers.has(`${service.name}/p${site.port}`),
     );
   const authOf = ({ forwardAuth }: Site): Partial<Pick<ResolvedSite, 'auth' | 'fault'>> => {

@@ -9,6 +9,7 @@ import type { Site, SiteFlag, SiteSettings } from './site.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import type { ErrorDetails } from '../../../crdt/file/file-tree.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 export interface SiteError extends ErrorDetails {
   readonly site: string;
@@ -26,8 +27,8 @@ export interface SiteContext {
   service(
     name: string,
   ): Pick<Service, 'name' | 'image' | 'ports' | 'networkMode' | 'internal'> | null | undefined;
-  /** Looks up an image. Returns undefined if its exposed ports are not known yet. */
-  image(reference: string): Pick<ImageEntry, 'ports'> | undefined;
+  /** Looks up the image of a service. Returns undefined if its exposed ports are not known yet. */
+  image(service: Pick<Service, 'name' | 'image'>): Pick<ImageEntry, 'ports'> | undefined;
   readonly settings: SiteSettings;
   /** The environment's feature level, if it is known. */
   readonly level: number | undefined;
@@ -80,7 +81,7 @@ export function siteProblems(view: {
 }): readonly Problem[] {
   const faults = siteErrors([...view.sites.values()], {
     service: (name) => view.services.get(name),
-    image: (reference) => view.images.get(reference),
+    image: ({ name }) => imageOf(view.services.get(name)!, view.images),
     settings: view.siteSettings ?? {},
     level: view.needs,
   });
@@ -105,7 +106,7 @@ function serviceError(site: CheckedSite, context: SiteContext): readonly [string
   if (service === null) return ['service', null];
   if (service === undefined && site.service === apiService) return apiError(site, context.settings);
   if (service === undefined) return ['service', `there is no service named ${site.service}`];
-  const image = context.image(service.image);
+  const image = context.image(service);
   const port = portOfSite(
     site,
     service,
