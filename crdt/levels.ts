@@ -125,6 +125,7 @@ const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['hosts', '*', 'drain'], level: 5 },
   { of: 'settings', path: ['build'], level: buildLimitsLevel },
   { of: 'settings', path: ['grants', '*', 'service'], level: ownersLevel },
+  { of: 'settings', path: ['deployments', '*', 'awaitsIsolation'], level: boundariesLevel },
   ...pluginSchemas.flatMap(({ settings: { privileges = {}, level = firstLevel } = {} }) =>
     Object.keys(privileges).map((at) => ({
       of: 'settings',

@@ -45,6 +45,9 @@ export type PluginKey<Service> = string & { readonly service?: Service };
 /** The name of the plugin that forwards published ports to containers. */
 export const portForwarder: PluginKey<{ readonly forwarding: PortForwarding }> = 'names';
 
+/** The name of the plugin that filters the traffic between containers. */
+export const containerFilter: PluginKey<{ coverNewAddresses(): Promise<void> }> = 'firewall';
+
 export const secretSource: PluginKey<SecretSource> = 'secret-source';
 
 export interface RunningPlugin {

@@ -12,6 +12,8 @@ export interface ServiceRoute {
    */
   readonly address?: string;
   readonly ports: readonly RoutePort[];
+  /** The services that may connect to a service of an isolated project. Other containers do not get its names. */
+  readonly callers?: readonly string[];
   /**
    * The targets for all undeclared ports, as in `RoutePort`, except that `remote` has addresses from `aliasOf`. Omitted
    * if connections to such ports are refused.

@@ -76,7 +76,7 @@ const rules: readonly Rule[] = [
     message:
       'A port on 127.0.0.1, with `mode: host` or on the host network is open only on the host that runs the service, so its address changes when the service moves.',
     remedy:
-      'Publish it as `HOST:CONTAINER`, which every host accepts, and limit its clients with `x-trellis.allow`.',
+      'Publish it as `HOST:CONTAINER`, which every host of the role accepts, and limit its clients with `x-trellis.allow`.',
   },
   {
     code: 'client-address',
@@ -137,14 +137,6 @@ const rules: readonly Rule[] = [
     message:
       'The private network is off, so services on different hosts reach each other only on the ports in `ports`, in `expose` and in the image.',
     remedy: 'List the other ports under `expose`, or run `trellis env set network.encrypt on`.',
-  },
-  {
-    code: 'networks-not-isolated',
-    affects: (one, { services }) =>
-      isOpen(one) && services.some((other) => isOpen(other) && isApart(one, other)),
-    message:
-      'Separate networks hide names, but by default every container can reach a service as PROJECT-SERVICE.',
-    remedy: 'Run `trellis env set firewall declared` to allow only services that share a network.',
   },
   {
     code: 'port-range',
@@ -237,12 +229,6 @@ const isLocal = ({ host, reach }: Port): boolean =>
 
 const isForwarded = ({ host, reach = '' }: Port): boolean =>
   host !== undefined && (reach === 'cluster' || isHostAddress(reach));
-
-const isApart = (one: ComposeService, other: ComposeService): boolean =>
-  !networksOf(one).some((network) => networksOf(other).includes(network));
-
-const isOpen = (service: ComposeService): boolean =>
-  networksOf(service).length > 0 && service.fields['internal'] !== true;
 
 function hasHostRange(port: FileNode): boolean {
   return port.kind === 'scalar'

@@ -1,5 +1,5 @@
 /**
- * Reads `ports` and `expose`. A published port is reachable on every host of the environment, so the cluster behaves
+ * Reads `ports` and `expose`. A published port is reachable on every host of the project's role, so those behave
  * like a single Docker host. With `mode: host`, or when bound to 127.0.0.1, it is reachable only on the host that runs
  * the service. A port bound to another IP address is reachable only at that address, on whichever host has it.
  */

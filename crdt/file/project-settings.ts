@@ -14,6 +14,8 @@ export interface ProjectSettings {
   readonly hasBackup: boolean;
   /** The variables that the last deployment took from an `env_file`, as 'SERVICE NAME PATH'. Null if unknown. */
   readonly fromEnvFiles: readonly string[] | null;
+  /** Whether the project is from before feature level 10, and its owner has not confirmed its isolation. */
+  readonly awaitsIsolation: boolean;
 }
 
 declare module '../plugin-schema.ts' {
@@ -25,10 +27,16 @@ declare module '../plugin-schema.ts' {
 type SettingPath =
   | readonly ['variables', name: string]
   | readonly ['overrides', service: string, name: string]
-  | readonly ['backup' | 'fromEnvFiles'];
+  | readonly ['backup' | 'fromEnvFiles' | 'awaitsIsolation'];
 
 export function projectSettingPut(project: string, path: SettingPath, value: LeafValue): LeafPut {
   return { object: 'settings', pointer: pointerOf('deployments', project, ...path), value };
+}
+
+/** Whether reverting a write would isolate a project without the preview of `project isolate`. */
+export function postponesIsolation(pointer: string, value: LeafValue): boolean {
+  const [section, , key] = segmentsOf(pointer);
+  return section === 'deployments' && key === 'awaitsIsolation' && value === true;
 }
 
 function noSettings() {
@@ -36,6 +44,7 @@ function noSettings() {
     variables: new Map<string, string | true>(),
     overrides: new Map<string, Map<string, string | false>>(),
     hasBackup: false,
+    awaitsIsolation: false,
     fromEnvFiles: null as readonly string[] | null,
   };
 }
@@ -58,6 +67,7 @@ export function readProjectSettings(leaves: LeafMap): ReadonlyMap<string, Projec
     else if (group === 'overrides' && (typeof value === 'string' || value === false))
       own.overrides.set(key, (own.overrides.get(key) ?? new Map()).set(name, value));
     else if (group === 'backup') own.hasBackup = value === true;
+    else if (group === 'awaitsIsolation') own.awaitsIsolation = value === true;
     else if (group === 'fromEnvFiles' && Array.isArray(value)) own.fromEnvFiles = value.map(String);
     else continue;
     all.set(project, own);

@@ -132,6 +132,8 @@ export interface ProjectRow {
 export interface ProjectDetails extends ProjectRow {
   /** The reasons of `protection` as sentences. Null until the project has been planned. */
   readonly obstacles: readonly Obstacle[] | null;
+  /** Set if the project is from before feature level 10, and `project isolate` has not been run. */
+  readonly awaitsIsolation?: true;
 }
 
 /** The salt in the hashes of a project's files, which prevents guessing their contents from a hash. */

@@ -3,6 +3,7 @@
  * decisions. See `host-reports.ts` for what hosts report, `lease-involvement.ts` for leases, and `automatic-planning.ts` for
  * plans that are committed without an operator.
  */
+import { isolationOf } from '../../crdt/projects/isolation.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { decidedOf, isSamePlacements, type DecidedInputs } from '../../crdt/decided.ts';
 import { storageTopic } from '../../crdt/facts/storage-fact.ts';
@@ -410,6 +411,7 @@ export class Planning {
       members: this.#options.hosts(),
       addresses: this.#options.envView().addresses,
       hasOtherPorts: (this.#options.envView().encryption ?? 'off') !== 'off',
+      isolation: isolationOf(committed.inputs, this.#options.envView()),
       live,
       reported: this.hosts.instances(),
       held: this.#options.leases.held(),

@@ -5,6 +5,7 @@
 import { dockerPlugin, dockerKey, type RunningDocker } from '../../plugins/docker/plugin.ts';
 import { inventoryPlugin, inventoryKey } from '../../plugins/inventory/inventory.ts';
 import {
+  containerFilter,
   portForwarder,
   secretSource,
   type DesiredView,
@@ -187,7 +188,11 @@ export class Workload {
       ...parts.filter(({ startsBeforeDocker }) => startsBeforeDocker === true),
       {
         plugin: withHostServices(
-          dockerPlugin(() => this.find(portForwarder)?.forwarding ?? null, scaledTimeouts().engine),
+          dockerPlugin(
+            () => this.find(portForwarder)?.forwarding ?? null,
+            scaledTimeouts().engine,
+            async () => await this.find(containerFilter)?.coverNewAddresses(),
+          ),
         ),
         opens: ['fixed'],
       },

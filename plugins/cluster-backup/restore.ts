@@ -2,7 +2,8 @@
 import { hostname } from 'node:os';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { beginLeaf } from '../../crdt/kinds/storage.ts';
-import { knownLevel } from '../../crdt/levels.ts';
+import { boundariesLevel, knownLevel } from '../../crdt/levels.ts';
+import { postponeIsolation } from '../../crdt/projects/isolation.ts';
 import { listed } from '../../crdt/listed.ts';
 import { awaitingRestore, isAwaitingRestore } from '../../crdt/restored-storage.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
@@ -125,7 +126,7 @@ function describeAdmin({ operators }: Contents, name: string, isNew: boolean): s
 /** Writes the configuration and deploys it. Returns a note if that needs a second operator. */
 export async function restoreConfiguration(
   context: OperationContext,
-  contents: Pick<Contents, 'totpRequirement' | 'fields' | 'hosts' | 'createdMs'>,
+  contents: Pick<Contents, 'totpRequirement' | 'level' | 'fields' | 'hosts' | 'createdMs'>,
 ): Promise<readonly string[]> {
   const { fields, hosts, createdMs, totpRequirement: value = 'off' } = contents;
   context.progress('restoring the configuration');
@@ -146,8 +147,11 @@ export async function restoreConfiguration(
     context.signal.throwIfAborted();
     await editDocument(context, { message, puts: batch.map(putsOf).flatMap(withoutHostState) });
   }
-  const rebuild = rebuildPuts(node.envView());
-  if (rebuild.length > 0) await editDocument(context, { message, puts: rebuild });
+  const last = [
+    ...rebuildPuts(node.envView()),
+    ...(contents.level < boundariesLevel ? postponeIsolation(node.envView()) : []),
+  ];
+  if (last.length > 0) await editDocument(context, { message, puts: last });
   // A caller who has gone would never see the new recovery key.
   context.signal.throwIfAborted();
   const proposal = proposePresent(node);

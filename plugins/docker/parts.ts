@@ -29,6 +29,7 @@ export interface BaseParts extends EngineParts {
   readonly lastExits: LastExits;
   readonly history: RunHistory;
   readonly forwarding: () => PortForwarding | null;
+  readonly onNewAddresses?: (() => Promise<void>) | undefined;
   readonly trials: TrialRecords;
   readonly onChange: () => void;
   readonly seen: () => SeenState;

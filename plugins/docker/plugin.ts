@@ -92,15 +92,17 @@ export const dockerKey: PluginKey<RunningDocker> = 'docker';
 
 /**
  * Creates the docker plugin. `forwarding` routes published host ports to containers with Trellis's own rules; without
- * it, Docker publishes them.
+ * it, Docker publishes them. `onNewAddresses` is awaited before a container uses an address for the first time.
  */
 export function dockerPlugin(
   forwarding: () => PortForwarding | null = () => null,
   settings: Partial<DockerConfig> = {},
+  onNewAddresses?: () => Promise<void>,
 ): Plugin<RunningDocker> {
   return {
     name: dockerKey,
-    start: (context) => start(context, { ...defaultDockerConfig, ...settings }, forwarding),
+    start: (context) =>
+      start(context, { ...defaultDockerConfig, ...settings }, { forwarding, onNewAddresses }),
   };
 }
 
@@ -119,12 +121,12 @@ interface Parts extends BaseParts {
 async function start(
   context: PluginContext,
   config: DockerConfig,
-  forwarding: () => PortForwarding | null,
+  rules: Pick<BaseParts, 'forwarding' | 'onNewAddresses'>,
   borrowed?: Images,
 ): Promise<RunningDocker> {
   mkdirSync(context.stateDir, { recursive: true, mode: 0o700 });
   let view: DesiredView | null = null;
-  const parts = await open({ context, config, view: () => view, forwarding }, borrowed);
+  const parts = await open({ context, config, view: () => view, ...rules }, borrowed);
   const { engine, observer } = parts;
   listenToEngine(parts);
   observer.start();
@@ -142,7 +144,7 @@ async function start(
     addresses: () => parts.network.addresses,
     sharedBridges: () => parts.resources.networks.bridges,
     startSandbox: (own, isInternal) =>
-      start(own, { ...config, isInternal, subnets: [] }, () => null, parts.images),
+      start(own, { ...config, isInternal, subnets: [] }, { forwarding: () => null }, parts.images),
     exclusive: parts.containers.exclusive.control({
       view: () => view,
       seen: (instance) => observer.containerOf(instance),
@@ -199,7 +201,7 @@ function listenToEngine(parts: Parts): void {
 }
 
 async function open(
-  given: Pick<Parts, 'context' | 'config' | 'view' | 'forwarding'>,
+  given: Pick<Parts, 'context' | 'config' | 'view' | 'forwarding' | 'onNewAddresses'>,
   borrowed?: Images,
 ): Promise<Parts> {
   const { context, config } = given;

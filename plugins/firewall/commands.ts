@@ -1,13 +1,17 @@
 /** Commands for managing the firewall. */
 import {
+  booleanFlag,
+  confirmDryRun,
   editFlags,
+  edits,
   hostFlag,
   mutation,
+  projectArg,
   readOnlyAccess,
   stringFlag,
   stringsFlag,
 } from '../../daemon/commands/flags.ts';
-import type { FirewallAnswer, FirewallKeptAnswer } from './host/report-types.ts';
+import type { FirewallAnswer, FirewallKeptAnswer, RefusedRow } from './host/report-types.ts';
 import {
   formatKeepOutcome,
   formatCounters,
@@ -33,7 +37,7 @@ const whereFlags = [
   stringFlag('role', 'ROLE', 'Apply only to hosts with this role', { complete: 'role', max: 63 }),
 ] as const;
 
-export default section('sites', {
+const ofHosts = section('sites', {
   'firewall show': command({
     summary: "Show a host's ports, who can connect to them, and why",
     about:
@@ -103,6 +107,35 @@ export default section('sites', {
     view: editView,
   }),
 });
+
+const ofProjects = section('services', {
+  'project isolate': command({
+    summary: 'Isolate a project that was deployed before feature level 10',
+    about:
+      'Its services then accept connections only from their networks, their sites, the services that depend on them, and their published ports, which open only on the hosts of its role. ' +
+      'The command first lists the recent connections that would end. No container is recreated, and `trellis history undo` reverts it. Newer projects are isolated from the start.',
+    ...edits,
+    positionals: [{ ...projectArg, isOptional: true }],
+    flags: [booleanFlag('all', 'Isolate all projects that are not isolated yet'), ...editFlags],
+    examples: ['trellis project isolate shop --dry-run', 'trellis project isolate --all'],
+    confirm: confirmDryRun,
+    answer: typed<EditAnswer>(),
+  }),
+  'project preview-isolation': command({
+    summary: 'List the recent connections on this host that isolating projects would end',
+    ...readOnlyAccess,
+    flags: [
+      stringsFlag('projects', 'PROJECT', 'The projects', {
+        max: 200,
+        countMax: 10_000,
+        default: [],
+      }),
+    ],
+    answer: typed<readonly RefusedRow[]>(),
+  }),
+});
+
+export default { ...ofHosts, ...ofProjects };
 
 export function firewallReport(data: FirewallAnswer, { style }: ViewContext): string {
   const rows = data.rows.map((row) => [

@@ -5,6 +5,7 @@
  */
 import type { DesiredView, RunningPlugin } from '../api.ts';
 import type { DesiredRule } from './schema/desired.ts';
+import { isOff } from './host/policy.ts';
 import type { Timers } from '../timers.ts';
 import { withReconcile } from '../../daemon/process/reconcile/reconciler.ts';
 
@@ -65,7 +66,7 @@ export class FirewallFirst {
 }
 
 function restrictedRules({ firewall }: DesiredView): readonly DesiredRule[] {
-  if (firewall === undefined || firewall.policy === 'off') return [];
+  if (firewall === undefined || isOff(firewall)) return [];
   return firewall.rules.filter(({ from }) => from !== undefined);
 }
 

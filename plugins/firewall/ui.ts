@@ -6,4 +6,5 @@ export default definePage({
   group: 'Network',
   about: 'Who can reach which port',
   load: () => import('./ui/page.tsx'),
+  inProject: { settings: () => import('./ui/isolation.tsx') },
 });

@@ -172,6 +172,11 @@ const ofServices: typeof ofDeployment = {
   'project/owners': {
     filter: ({ scope }, all) => all.filter(({ owner }) => scope.projects.includes(owner ?? '')),
   },
+  'project/isolate': {
+    check: (limits, params) => limits.project(params.project),
+    plans: true,
+  },
+  'project/preview-isolation': step,
   'project/start': rollout,
   'project/stop': rollout,
   'project/restart': rollout,

@@ -29,6 +29,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'lb *',
       'cert *',
       'firewall *',
+      'project isolate',
       'address *',
       'account *',
       'host static-ip',

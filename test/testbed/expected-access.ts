@@ -25,7 +25,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     host/load host/ls host/show host/sole-copies host/wait hw/ls hw/show image/ls instance/ends instance/logs
     invite/ls invite/watch job/history job/ls job/wait lb/look lb/show lease/ls lease/show link/ls log/read
     log/search names/show network/routes network/show operator/logins operator/ls operator/passwd
-    project/show project/variables project/versions
+    project/show project/variables project/versions project/preview-isolation
     plan/advise plan/show pool/ls project/ground project/ls repository/ls role/ls role/show
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/dns site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
@@ -47,7 +47,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     role/create role/delete role/rm role/start role/stop secret/compare secret/import secret/put secret/renew
     secret/rm secret/rollback secret/store service/exec service/move service/restart service/rm service/rollback
     service/scale service/split service/start service/stop service/update site/add site/hash-password site/rm
-    project/set-variables project/deployment-log project/log-part project/log-build project/confirm-deployment
+    project/isolate project/set-variables project/deployment-log project/log-part project/log-build project/confirm-deployment
     project/reserve-host
     project/finish-deployment project/fork project/rehearse project/start-fork project/remove-fork backup/verify
     storage/begin storage/cat storage/clone storage/convert storage/copy storage/discard storage/files storage/grow

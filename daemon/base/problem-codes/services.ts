@@ -112,6 +112,14 @@ export const deployments = {
     meaning: 'A direct edit holds back deployments from Git',
     remedy: '`trellis git ls`',
   },
+  'project-not-isolated': {
+    severity: 'notice',
+    isAdvisory: true,
+    skipsDoctor: true,
+    meaning:
+      'A project from before feature level 10 is not [isolated](firewall.md#isolation-of-projects)',
+    remedy: '`trellis project isolate`',
+  },
   'hotfix-unpromoted': {
     severity: 'notice',
     isAdvisory: true,

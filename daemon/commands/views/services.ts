@@ -52,6 +52,9 @@ export function projectShow({ obstacles, ...row }: ProjectDetails, { style }: Vi
     ['services', conditionsText(row.services, style)],
     ['hosts', row.hosts.join(', ')],
     ['failover', obstacles === null ? 'not checked' : failover],
+    ...(row.awaitsIsolation
+      ? [['isolation', `not confirmed; run \`trellis project isolate ${row.name}\``] as const]
+      : []),
   ] as const;
   const hints = [...(obstacles ?? []), ...toObstacles(row.protection?.limits ?? [])].map(
     ({ message, remedy }) => `${message} ${remedy}`,

@@ -1,7 +1,14 @@
 /** `trellis env …`: shows and configures environments, their voters and their fault tolerance. */
 import { z } from 'zod';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { copySetsLevel, firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
+import {
+  boundariesLevel,
+  copySetsLevel,
+  firstLevel,
+  knownLevel,
+  levelPut,
+} from '../../../crdt/levels.ts';
+import { postponeIsolation } from '../../../crdt/projects/isolation.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, invalid } from '../../base/errors.ts';
 import { majorityOf } from '../../lease/model.ts';
@@ -141,7 +148,7 @@ async function set(
   const setting = otherSettings.get(key);
   if (setting !== undefined) return setting.set(context, given, value);
   const message = `environment ${node.env}: ${key} ${value.join(' ')}`;
-  const { put, warnings = [] } = putOf(node, key as (typeof coreKeys)[number], value);
+  const { put, more = [], warnings = [] } = putOf(node, key as (typeof coreKeys)[number], value);
   const lost = key === 'voters' ? lostMajority(leaseWorld(context, given), null) : null;
   // Changing the voters requires a quorum of the current voters.
   const without =
@@ -151,7 +158,11 @@ async function set(
   // These settings take effect without a new plan. If other configuration changes are waiting to be applied, create no
   // plan, because it would apply them too.
   const noPlan = ['frozen', 'window'].includes(key) && isPlanStale(node);
-  const answer = await editAndPlan(context, { ...given, noPlan }, { message, puts: [put] });
+  const answer = await editAndPlan(
+    context,
+    { ...given, noPlan },
+    { message, puts: [put, ...more] },
+  );
   const notes = [
     ...(without === null ? [] : [`the voters cannot change yet: ${without}`]),
     ...warnings,
@@ -171,7 +182,7 @@ function putOf(
   node: NodeApi,
   key: (typeof coreKeys)[number],
   value: readonly string[],
-): { put: LeafPut; warnings?: readonly string[] } {
+): { put: LeafPut; more?: readonly LeafPut[]; warnings?: readonly string[] } {
   const put = (name: string, leaf: LeafValue): LeafPut => settingPut([name], leaf);
   switch (key) {
     case 'voters': {
@@ -369,10 +380,7 @@ function levelOfAll(node: NodeApi): number {
  * Builds the configuration change that raises the feature level. Throws INVALID for a bad level, or CONFLICT if a host
  * does not support it or has not reported its level.
  */
-function raisedLevel(
-  node: NodeApi,
-  value: readonly string[],
-): { readonly put: LeafPut; readonly warnings: readonly string[] } {
+function raisedLevel(node: NodeApi, value: readonly string[]): ReturnType<typeof putOf> {
   const now = node.envView().needs ?? firstLevel;
   const wanted = /^[1-9]\d{0,8}$/.test(value.join(' ')) ? Number(value[0]) : null;
   if (wanted === null || wanted > knownLevel) {
@@ -387,7 +395,14 @@ function raisedLevel(
   if (behind.length > 0) throw levelRefused(wanted, behind);
   if (wanted >= copySetsLevel) assertGuardsUpgraded(node, wanted);
   const warning = `hosts in ${node.env} can no longer be downgraded to a release with a lower feature level`;
-  return { put: levelPut(wanted), warnings: wanted === now ? [] : [warning] };
+  const warnings = wanted === now ? [] : [warning];
+  const more =
+    now < boundariesLevel && wanted >= boundariesLevel ? postponeIsolation(node.envView()) : [];
+  if (more.length > 0)
+    warnings.push(
+      'existing projects stay reachable from every container until you isolate them; preview that with `trellis project isolate --all --dry-run`',
+    );
+  return { put: levelPut(wanted), more, warnings };
 }
 
 /** A guard keeps running its old release after the daemon was upgraded, until it is restarted. */

@@ -6,6 +6,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
+import { postponesIsolation } from '../../../crdt/file/project-settings.ts';
 import { levelPointer } from '../../../crdt/levels.ts';
 import { equalLeaves, pointerOf, segmentsOf } from '../../../crdt/document/leaves.ts';
 import {
@@ -104,6 +105,8 @@ function irreversibleReason(node: NodeApi, change: OwnChange): string | null {
 function settingKeptReason(node: NodeApi, { pointer, value, before }: OwnChange): string | null {
   const [group, name = '', field, role] = segmentsOf(pointer);
   if (pointer === levelPointer) return 'cannot be lowered';
+  if (postponesIsolation(pointer, value))
+    return 'can only be changed with `trellis project isolate`';
   const isUnused = (): boolean =>
     [...node.envView().services.values()].every(({ image }) => image !== name);
   if (group === 'images' && value === null && isUnused())

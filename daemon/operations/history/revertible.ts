@@ -6,6 +6,7 @@
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { pointerOf, segmentsOf, withPuts, type LeafReader } from '../../../crdt/document/leaves.ts';
 import { isProblem, objectFromLeaves } from '../../../crdt/kinds/object.ts';
+import { postponesIsolation } from '../../../crdt/file/project-settings.ts';
 import { levelPointer } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -54,7 +55,11 @@ export function revertible(
     made.has(object as ObjectId) && !toRemove.has(object as ObjectId);
   const left = changes.filter(({ object, pointer, now, before }) => {
     if (object === 'settings')
-      return pointer !== levelPointer && !(before === null && needed.has(nameOf(pointer)));
+      return (
+        pointer !== levelPointer &&
+        !postponesIsolation(pointer, now) &&
+        !(before === null && needed.has(nameOf(pointer)))
+      );
     if (object === 'names') return !lost.has(before as ObjectId) && !isKept(now);
     return !lost.has(object) && !(before === null && isKept(object));
   });

@@ -44,7 +44,11 @@ export const projectServiceOperations: readonly Operation[] = [
       ({ name }) => name === project.name,
     );
     if (row === undefined) throw notFound('project', given.project, 'trellis project ls');
-    return { ...row, obstacles: row.protection ? toObstacles(row.protection.reasons) : null };
+    return {
+      ...row,
+      obstacles: row.protection ? toObstacles(row.protection.reasons) : null,
+      ...(project.settings.awaitsIsolation && { awaitsIsolation: true as const }),
+    };
   }),
   // Each of these changes all services of the project in one edit and one plan.
   ...(['start', 'stop', 'restart'] as const).map((command) =>

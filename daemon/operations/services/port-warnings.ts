@@ -3,6 +3,8 @@
  * connect to that host would reach the other program. Only that host can detect this, shortly after the service starts.
  */
 import type { HostView } from '../../../crdt/model.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import { isolationOf } from '../../../crdt/projects/isolation.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { waitAtMost } from '../until.ts';
@@ -30,6 +32,7 @@ interface SharedPort {
   readonly key: string;
   /** The service and port name, such as 'site/http'. */
   readonly item: string;
+  readonly service: Service;
 }
 
 function portReports(
@@ -37,6 +40,8 @@ function portReports(
   services: readonly string[] | null,
 ): { readonly taken: readonly string[]; readonly awaited: readonly string[] } {
   const ports = sharedPorts(node, services);
+  const inputs = node.committedPlan()?.inputs;
+  const isolation = inputs && isolationOf(inputs, node.envView());
   const taken: string[] = [];
   const awaited: string[] = [];
   const hosts = node.hosts().filter((host) => host.liveness === 'alive');
@@ -44,7 +49,9 @@ function portReports(
     const { faults = [], open } = node.fact(namesTopic, host.node)?.value ?? {};
     const conflicts = faults.filter(({ code }) => code === 'PORT_TAKEN' || code === 'CONFLICT');
     const own = portsInNetworkOf(node, host);
-    for (const { key, item } of ports) {
+    const { roles = [] } = inputs?.hosts.find(({ id }) => id === host.id) ?? {};
+    for (const { key, item, service } of ports) {
+      if (isolation?.isForwardedBy(service, 'cluster', roles) === false) continue;
       const fault = conflicts.findLast((one) => one.item === item)?.message;
       if (fault) taken.push(`${host.name}: ${fault}`);
       else if (open?.includes(key) === false && !own.has(key))
@@ -81,10 +88,16 @@ function sharedPorts(node: NodeApi, services: readonly string[] | null): readonl
   return [...node.envView().services.values()]
     .filter(({ name }) => running.has(name) && services?.includes(name) !== false)
     .filter(({ networkMode }) => networkMode !== 'host')
-    .flatMap(({ name, ports, publish }) =>
-      ports.flatMap((port) =>
-        port.host !== undefined && publish?.[port.name] === 'cluster'
-          ? [{ key: `${port.protocol}/${port.host}`, item: `${name}/${port.name}` }]
+    .flatMap((service) =>
+      service.ports.flatMap((port) =>
+        port.host !== undefined && service.publish?.[port.name] === 'cluster'
+          ? [
+              {
+                key: `${port.protocol}/${port.host}`,
+                item: `${service.name}/${port.name}`,
+                service,
+              },
+            ]
           : [],
       ),
     );

@@ -3,6 +3,7 @@ import type { ClusterId, HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
+import type { Isolation } from '../../../crdt/projects/isolation.ts';
 import type { Epoch, LeaseName } from '../../lease/model.ts';
 import type { Goal } from '../rollout/rollout-goals.ts';
 import type { DesiredJobRun, DrainingInstance } from '../../../plugins/api.ts';
@@ -101,6 +102,8 @@ export interface RenderInput extends ListSources {
   readonly addresses?: ReadonlyMap<string, number> | undefined;
   /** Whether services are reachable on undeclared ports, which needs the private network. */
   readonly hasOtherPorts?: boolean;
+  /** If omitted, no project is isolated. */
+  readonly isolation?: Isolation;
   readonly live: readonly LiveInstance[];
   /** The last report on every instance in the environment, including those on dead hosts. */
   readonly reported?: readonly { readonly instance: InstanceFact; readonly isDead: boolean }[];

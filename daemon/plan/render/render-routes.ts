@@ -6,6 +6,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { unlistedPortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
+import { somePort } from '../../../crdt/projects/isolation.ts';
 import { leaseNameOfService } from '../leases/leases.ts';
 import { isRoutable } from './render-settings.ts';
 
@@ -75,7 +76,7 @@ export function renderRoutes(
             ...(external.length > 0 && { external }),
             ...(isExclusive && { isExclusive }),
             ...(!service.isEnabled && { isStopped: true }),
-            ...fixedOf(service, port, taken),
+            ...(mayOpen(service, port, own, input) && fixedOf(service, port, taken)),
           },
         ];
       });
@@ -88,6 +89,7 @@ export function renderRoutes(
           hasOtherPorts(service, input) && {
             otherPorts: { local, remote: aliasesOf(others, address), inbound, isExclusive },
           }),
+        ...callersOf(service, input),
         ports: ports.toSorted((a, b) => compareText(a.name, b.name)),
       };
     });
@@ -138,6 +140,23 @@ function insideOf(
     return address === null || port === container ? [] : [[address, port] as const];
   });
   return others.length === 0 ? {} : { inside: Object.fromEntries(others) };
+}
+
+function callersOf(service: Service, { isolation }: RenderInput): Pick<ServiceRoute, 'callers'> {
+  return isolation?.covers(service) ? { callers: isolation.callersOf(service, somePort) } : {};
+}
+
+/** A host that has lost the role keeps a port open until the service's instances have left it. */
+function mayOpen(
+  service: Service,
+  { name }: ServicePort,
+  own: readonly LiveInstance[],
+  { isolation, inputs, self }: RenderInput,
+): boolean {
+  const reach = service.publish?.[name];
+  if (isolation === undefined || reach === undefined || reach === 'loopback') return true;
+  const { roles = [] } = inputs.hosts.find(({ id }) => id === self.id) ?? {};
+  return own.length > 0 || isolation.isForwardedBy(service, reach, roles);
 }
 
 function fixedOf(

@@ -74,7 +74,7 @@ const advanced = ['command', 'count', 'env', 'data', 'health', 'memory'] as cons
 const hints: Readonly<Record<Exclude<FormField, 'role'>, string>> = {
   name: `Other projects reach the service as NAME-${serviceKey}`,
   image: 'You can also paste a complete docker run command',
-  port: 'Use 80 for access from other services, or 8080:80 to also publish port 8080 on every host',
+  port: 'Use 80 for access from other services, or 8080:80 to also publish port 8080 on the hosts of the role',
   command: 'Overrides the default command of the image',
   count: 'Total number of instances',
   env: 'One NAME=value per line, or paste from a Compose file. Secrets are not kept if you reload the page.',

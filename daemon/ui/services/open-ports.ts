@@ -37,13 +37,14 @@ export interface OpenPort {
 }
 
 /**
- * Returns the URLs of a service's published ports. A port that is published on every host gets the address of the host
- * that serves the web UI (`here`). Other ports get the address of a host that runs the service.
+ * Returns the URLs of a service's published ports. A port that is published on several hosts gets the address of the host
+ * that serves the web UI (`here`), which is null unless that host has the service's role. Other ports get the address of a
+ * host that runs the service.
  */
 export function openPorts(
   { ports, spec }: Pick<ServiceDetails, 'ports'> & { readonly spec: Pick<Service, 'publish'> },
   around: {
-    readonly here: string;
+    readonly here: string | null;
     /** The names of the hosts that run the service. */
     readonly runs: readonly string[];
     readonly hosts: readonly Pick<LiveHost, 'name' | 'addresses'>[];
@@ -60,7 +61,7 @@ export function openPorts(
     const host = isHostAddress(reach)
       ? bracketed(reach)
       : reach === 'cluster'
-        ? around.here
+        ? (around.here ?? there)
         : there;
     if (host === undefined) return [];
     const scheme = [port, container].some((one) => one === 443 || one === 8443) ? 'https' : 'http';

@@ -32,7 +32,9 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
   const notScaled =
     not ?? (mayScale(row) ? undefined : 'An exclusive service runs only one instance at a time');
   const runs = row.marks.flatMap((mark) => (mark.condition === 'running' ? (mark.host ?? []) : []));
-  const around = { here: location.hostname, runs, hosts: store.hosts.all() };
+  const hosts = store.hosts.all();
+  const hasRole = hosts.some(({ isSelf, roles }) => isSelf && roles.includes(row.role));
+  const around = { here: hasRole ? location.hostname : null, runs, hosts };
   const links = details && openPorts(details, around);
   return (
     <div class="buttons">

@@ -213,7 +213,8 @@ export class Containers {
       ...view.instances.flatMap((instance) => this.addressKeys.all(instance)),
       ...view.keep.map((instance) => this.addressKeys.of(instance)),
     ];
-    await network.allocate(keys, claimsOf(containers, context.self));
+    if (await network.allocate(keys, claimsOf(containers, context.self)))
+      await this.#parts.onNewAddresses?.();
     signal.throwIfAborted();
     const hosts = this.#writeHosts(view);
     // Record the new configuration only for idle containers. A task in progress still works with the configuration that

@@ -1,6 +1,6 @@
 /**
  * Maintains one hosts file per instance, mounted at /etc/hosts, with localhost, the instance itself and every service
- * in the environment. The file is rewritten in place, because a single-file bind mount follows the inode and would
+ * that it may reach. The file is rewritten in place, because a single-file bind mount follows the inode and would
  * never show a replaced file.
  */
 import { existsSync, rmSync } from 'node:fs';
@@ -35,7 +35,12 @@ interface KnownFile {
 }
 
 const sharedInputsOf = memoized(({ routes, virtualAddress, names, siteNames }: DesiredView) => {
-  const services = routes.map(({ name, service, address }) => [name, service, address]);
+  const services = routes.map(({ name, service, address, callers }) => [
+    name,
+    service,
+    address,
+    callers,
+  ]);
   return JSON.stringify([services, virtualAddress, names, siteNames]);
 });
 
@@ -88,7 +93,8 @@ export class HostsFiles {
     const shared = sharedInputsOf(view);
     const last = this.#known.get(instance);
     const isSame = last?.inputs?.key === key && last.inputs.shared === shared;
-    await this.write(instance, isSame ? last.text : hostsText(view, { ...own, ...names }));
+    const text = isSame ? last.text : hostsText(reachableFrom(of, view), { ...own, ...names });
+    await this.write(instance, text);
     const now = this.#known.get(instance);
     if (now !== undefined) now.inputs = { key, shared };
   }
@@ -132,6 +138,13 @@ export class HostsFiles {
       rmSync(join(this.dir, name), { recursive: true, force: true });
     }
   }
+}
+
+/** Leaves out the isolated services that an instance may not reach. One in the host's network counts as the host. */
+function reachableFrom(instance: DesiredInstance | undefined, view: DesiredView): DesiredView {
+  if (instance === undefined || instance.settings?.networkMode === 'host') return view;
+  const routes = view.routes.filter(({ callers }) => callers?.includes(instance.service) ?? true);
+  return { ...view, routes };
 }
 
 /**

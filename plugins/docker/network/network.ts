@@ -104,18 +104,19 @@ export class Network {
 
   /**
    * Allocates an address for every key in `wanted`, and saves the allocation before it is used. `claims` contains the
-   * addresses of existing containers, by key.
+   * addresses of existing containers, by key. Returns whether the allocation changed.
    */
-  async allocate(wanted: readonly string[], claims: ReadonlyMap<string, string>): Promise<void> {
+  async allocate(wanted: readonly string[], claims: ReadonlyMap<string, string>): Promise<boolean> {
     if (this.#allocation === null) throw networkConflict(`network ${this.name} has no subnet`);
     const next = allocate(reclaim(this.#allocation, claims), wanted);
     if (next === null)
       throw networkConflict(
         `subnet ${this.#allocation.subnet} is too small for ${wanted.length} instances`,
       );
-    if (next === this.#allocation) return;
+    if (next === this.#allocation) return false;
     await this.#file.replace(next);
     this.#allocation = next;
+    return true;
   }
 
   async remove(): Promise<void> {

@@ -45,6 +45,12 @@ export function tableNameOf({ clusterId, hostId }: TableOwner): string {
 export async function removeTable(machine: Machine, name: string): Promise<void> {
   const ended = await run(machine, ['nft', removalText(name).replace('\n', '; ')]);
   if (ended.code !== 0 && !ended.isMissing) throw errorOf('nft', ended);
+  await removeBridgeTable(machine, name);
+}
+
+/** Ignores the exit code, because the table may not exist, and a kernel need not support its family. */
+async function removeBridgeTable(machine: Machine, name: string): Promise<void> {
+  await run(machine, ['nft', 'delete', 'table', 'bridge', name]);
 }
 
 export class KernelTable {
@@ -59,6 +65,7 @@ export class KernelTable {
   #highestDeleted = 0;
   #loaded: { stamp: string; numbered: number } | null = null;
   #seenMs = -Infinity;
+  #mayHaveBridgeTable = true;
 
   constructor(context: PluginContext, machine: Machine) {
     this.name = tableNameOf(context.self);
@@ -86,6 +93,10 @@ export class KernelTable {
         const load = { name: this.name, table, stamp, formerNumbered };
         await this.#load(loadText({ ...load, trialMs: trial?.leftMs() ?? 0 }), atBoot);
         if (!isKnown) this.#highestDeleted = 0;
+        const isBridged = table.bridged.length > 0;
+        if (!isBridged && this.#mayHaveBridgeTable)
+          await removeBridgeTable(this.#machine, this.name);
+        this.#mayHaveBridgeTable = isBridged;
       }
       this.#loaded = { stamp, numbered: table.numbered };
       this.#stopMonitor ??= monitorTable(this.#context, this.#machine, this.name, (handle) => {
@@ -166,6 +177,9 @@ export class KernelTable {
 
 const nextName = 'next.nft';
 
-function stampOf({ body }: Table, trial = ''): string {
-  return createHash('sha256').update(body).update(trial).digest('hex').slice(0, 32);
+function stampOf({ body, bridged }: Table, trial = ''): string {
+  return createHash('sha256')
+    .update([body, ...bridged, trial].join(''))
+    .digest('hex')
+    .slice(0, 32);
 }

@@ -29,7 +29,7 @@ import { blocksMore } from './outgoing.ts';
 import { StateFile } from '../../../daemon/system/state.ts';
 import { oneAtATime } from '../../../daemon/base/one-at-a-time.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { restrictsPorts, policyOf } from './policy.ts';
+import { isOff, restrictsPorts, policyOf } from './policy.ts';
 import { connectionsOf } from './connections.ts';
 import { listenersOf, sshPortsOf } from './listeners.ts';
 import { countsOf, droppingChains } from './counters.ts';
@@ -48,6 +48,8 @@ const tickMs = 500;
 const retriesMax = 3;
 /** How often other firewalls are rechecked while the site ports are unchanged, because one may be enabled at any time. */
 const openEveryMs = 60_000;
+/** How long new containers wait for their rules, so that a hung firewall cannot keep them from starting. */
+const coverMsMax = 2_000;
 
 /** `trialMs` is how long new rules stay active without being confirmed before they are reverted. */
 export function firewallPlugin(
@@ -127,6 +129,24 @@ export class RunningFirewall implements RunningPlugin {
     });
   }
 
+  /**
+   * Loads the rules for addresses that were just allocated, so that a new container is never open to other projects, and its
+   * first connection is not delayed. Never rejects.
+   */
+  async coverNewAddresses(): Promise<void> {
+    const { timers } = this.#parts.context;
+    const done = new AbortController();
+    const load = this.#serialized(async () => {
+      if (timers.stopped.aborted || this.#reconciler.activeRules?.desired.inside === undefined)
+        return;
+      await this.#reconciler.keep(this.#desired).catch((error: unknown) => {
+        this.#fault = failureOf('firewall', error);
+      });
+    });
+    await Promise.race([load, timers.pause(coverMsMax, done.signal)]);
+    done.abort();
+  }
+
   /** Reports the active rules, or returns null if no desired state with a firewall has arrived yet. */
   async describe(): Promise<FirewallReport | null> {
     if (this.#desired === undefined) return null;
@@ -138,7 +158,10 @@ export class RunningFirewall implements RunningPlugin {
 
   /** Previews a policy without changing anything. Rejects with TOOL_MISSING or COMMAND_FAILED. */
   async suppose(desired: DesiredFirewall): Promise<FirewallReport> {
-    return { state: 'supposed', ...(await describePreview(this.#parts, desired)) };
+    return {
+      state: 'supposed',
+      ...(await describePreview(this.#parts, desired, this.#reconciler.activeRules)),
+    };
   }
 
   /**
@@ -306,7 +329,7 @@ export class RunningFirewall implements RunningPlugin {
 
   #status(): Pick<FirewallReport, 'state' | 'reason' | 'leftMs'> {
     const { machine, trials } = this.#parts;
-    if (this.#desired?.policy === 'off')
+    if (this.#desired !== undefined && isOff(this.#desired))
       return {
         state: 'none',
         reason: 'the firewall is off; enable it with `trellis env set firewall own`',
@@ -341,11 +364,14 @@ const unprivileged = {
 };
 
 /**
- * An unprivileged daemon is a deliberate choice, so it is only reported if an operator configured rules and might rely
- * on them.
+ * An unprivileged daemon is a deliberate choice, so it is only reported if an operator might rely on rules: those that they
+ * configured, or those that keep the services on this host apart.
  */
 function unprivilegedFailures(desired: DesiredFirewall | undefined): readonly ItemFailure[] {
-  return hasCustomRules(desired)
+  const { instances = {}, isolated = {} } = desired?.inside ?? {};
+  const services = new Set(Object.values(instances));
+  const separates = Object.values(isolated).some((callers) => callers.length < services.size);
+  return hasCustomRules(desired) || separates
     ? [conflict('firewall', unprivileged.reason, unprivileged.todo)]
     : [];
 }
@@ -408,7 +434,11 @@ async function describeActive(
  * Previews the effect of a firewall policy. Rejects with TOOL_MISSING or COMMAND_FAILED instead of returning an
  * incomplete, misleading preview.
  */
-async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
+async function describePreview(
+  parts: Parts,
+  desired: DesiredFirewall,
+  active: ActiveRules | null,
+): Promise<Listed> {
   const { context, machine, state } = parts;
   const sshPorts = await orNone(context, sshPortsOf(machine));
   const local = { ...parts.inspector.known(desired), sshPorts };
@@ -416,11 +446,12 @@ async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<
   const listeners = await listenersOf(machine);
   const taken = state.now.taken ?? unmanagedListeners(listeners, policy);
   const allowlist = desired.policy === 'closed' ? buildAllowlist(taken, desired.hostPorts) : null;
-  const isClosing = desired.policy !== 'off';
+  const isClosing = !isOff(desired);
   const { opened } = state.now;
   const found = { desired, policy, local, allowlist, isClosing, taken, listeners, opened };
   const admits = filterOf(policy, allowlist, local.interfaces);
   const seen = isClosing ? await connectionsOf(machine, null) : [];
-  const blocked = seen.filter((one) => !admits(one));
+  const admitsNow = active && filterOf(active.policy, active.kept, active.local.interfaces);
+  const blocked = seen.filter((one) => !admits(one) && admitsNow?.(one) !== false);
   return { rows: rowsOf(found), refused: refusedRows(found, blocked), others: [], sshPorts };
 }

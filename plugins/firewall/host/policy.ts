@@ -17,6 +17,9 @@ import { isContainerBridge } from '../../shared/bridge.ts';
 export type Protocol = 'tcp' | 'udp';
 export type Port = Pick<DesiredRule, 'protocol' | 'port'>;
 
+/** The addresses of the containers that may connect, by destination address. */
+export type Callers = Readonly<Record<string, readonly string[]>>;
+
 export interface Policy {
   /** TCP ports that are always open to everyone, regardless of other rules. */
   readonly neverClosed: readonly number[];
@@ -33,8 +36,10 @@ export interface Policy {
   readonly rules: readonly Rule[];
   /** Access rules between services, or null if every container can reach every service. */
   readonly callees: readonly Callee[] | null;
-  /** The containers that may use undeclared ports, by service address. */
-  readonly otherPorts?: Readonly<Record<string, readonly string[]>>;
+  /** The containers that may use undeclared ports, by service address or container address. */
+  readonly otherPorts?: Callers;
+  /** The containers that may connect to each isolated container on the bridge. `otherPorts` includes these entries. */
+  readonly isolated?: Callers;
   readonly tunnel?: FirewallTunnel | undefined;
 }
 
@@ -181,9 +186,9 @@ export function ruleKey({ protocol, port, at }: Pick<Rule, 'protocol' | 'port' |
 }
 
 function calleesOf(
-  { instances, callees, otherPorts = {} }: DesiredInside,
+  { instances, callees, otherPorts = [], isolated }: DesiredInside,
   local: HostState,
-): Pick<Policy, 'callees' | 'otherPorts'> {
+): Pick<Policy, 'callees' | 'otherPorts' | 'isolated'> {
   const byService = Map.groupBy(local.containers, ({ instance }) =>
     Object.hasOwn(instances, instance) ? instances[instance] : undefined,
   );
@@ -200,10 +205,21 @@ function calleesOf(
       addresses: ipv4Of([address, ...addressesOf(service)]),
       callers: ipv4Of(callers.flatMap(addressesOf)),
     }));
-  const others = ipv4Of(Object.keys(otherPorts)).map(
-    (address) => [address, ipv4Of(otherPorts[address]!.flatMap(addressesOf))] as const,
-  );
-  return { callees: declared, otherPorts: Object.fromEntries(others) };
+  const entries = (addresses: readonly string[], callers: readonly string[]) => {
+    const sources = ipv4Of(callers.flatMap(addressesOf));
+    return ipv4Of(addresses).map((address) => [address, sources] as const);
+  };
+  const unknown = (byService.get(undefined) ?? []).map(({ address }) => address);
+  const containers = [
+    ...Object.entries(isolated ?? {}).flatMap(([name, all]) => entries(addressesOf(name), all)),
+    ...(isolated === undefined ? [] : entries(unknown, [])),
+  ];
+  const services = otherPorts.flatMap(({ address, callers }) => entries([address], callers));
+  return {
+    callees: declared,
+    otherPorts: Object.fromEntries([...services, ...containers]),
+    isolated: Object.fromEntries(containers),
+  };
 }
 
 function ipv4Of(texts: readonly string[]): readonly string[] {
@@ -234,6 +250,11 @@ export function callersByDestination(callees: readonly Callee[]): {
 /** Whether the policy blocks anything. If not, no table is needed. */
 export function closesAnything({ serviceAddresses, rules, callees }: Policy): boolean {
   return serviceAddresses.length > 0 || callees !== null || rules.some(({ from }) => from !== null);
+}
+
+/** Whether the host needs no table. Projects stay isolated even under the policy `off`. */
+export function isOff({ policy, inside }: DesiredFirewall): boolean {
+  return policy === 'off' && inside === undefined;
 }
 
 export function restrictsPorts({ rules }: DesiredFirewall): boolean {

@@ -8,7 +8,14 @@ import type { KernelTable } from './kernel-table.ts';
 import { listenersOf } from './listeners.ts';
 import type { HostInspector, HostAccess } from './host-inspector.ts';
 import { orNone } from './machine.ts';
-import { closesAnything, policyOf, type Policy, type HostState, type Port } from './policy.ts';
+import {
+  closesAnything,
+  isOff,
+  policyOf,
+  type Policy,
+  type HostState,
+  type Port,
+} from './policy.ts';
 import { tableOf, type Table } from './table-text.ts';
 import type { LockoutRisk, Trial, Trials } from './trial.ts';
 import { changedPorts, filterOf } from './verdict.ts';
@@ -64,7 +71,7 @@ export class FirewallReconciler {
    */
   async keep(desired: DesiredFirewall | undefined): Promise<readonly string[]> {
     const { inspector, trials, witness, state } = this.#parts;
-    if (desired === undefined || desired.policy === 'off') return this.remove();
+    if (desired === undefined || isOff(desired)) return this.remove();
     const isClosed = desired.policy === 'closed';
     if (isClosed && state.now.taken === null) inspector.forgetSshPorts();
     const local = await inspector.look(desired);
@@ -111,10 +118,16 @@ export class FirewallReconciler {
   async sweep(): Promise<readonly string[]> {
     const { machine, context } = this.#parts;
     if (this.activeRules === null || this.#unswept?.length === 0) return [];
-    const { policy, kept, local } = this.activeRules;
+    const { policy, kept, local, desired } = this.activeRules;
     const admits = filterOf(policy, kept, local.interfaces);
     const all = await connectionsOf(machine, this.#unswept);
-    const forbidden = all.filter((one) => one.isOpen && !admits(one));
+    // The containers of a removed service keep their connections while they shut down.
+    const removed = new Set(
+      local.containers.flatMap(({ instance, address }) =>
+        Object.hasOwn(desired.inside?.instances ?? {}, instance) ? [] : address,
+      ),
+    );
+    const forbidden = all.filter((one) => one.isOpen && !admits(one) && !removed.has(one.source));
     for (const one of forbidden.slice(0, closedMax)) await closeConnection(machine, one);
     if (forbidden.length <= closedMax || ++this.#sweeps >= sweepsMax) this.#unswept = [];
     else

@@ -63,7 +63,7 @@ export interface FirewallRow {
 export interface RefusedRow {
   /** The source of the connection: a service, a host or an address. */
   readonly from: string;
-  /** The destination: a service port such as 'db/sql', or a port such as '8080/tcp'. */
+  /** The destination: a service port such as 'db/sql', an undeclared one such as 'db on 81/tcp', or '8080/tcp'. */
   readonly to: string;
   /** The number of blocked attempts. Omitted if they are not counted. */
   readonly tries?: number;

@@ -180,18 +180,22 @@ export function refusedRows(
   { desired, policy, local }: ReportInput,
   all: readonly (Attempt & { readonly tries?: number })[],
 ): readonly RefusedRow[] {
+  const { instances = {}, otherPorts = [] } = desired.inside ?? {};
+  const serviceAt = (wanted: string): string | undefined =>
+    instances[local.containers.find(({ address }) => address === wanted)?.instance ?? ''] ??
+    otherPorts.find(({ address }) => address === wanted)?.service;
   const rows = new Map<string, RefusedRow>();
   for (const { protocol, port: number, source, destination, tries } of all) {
     const port = `${number}/${protocol}`;
-    const instance = local.containers.find(({ address }) => address === source)?.instance;
     const member = desired.members.find(({ host }) =>
       local.memberAddresses[host]?.includes(source),
     );
-    const from = desired.inside?.instances[instance ?? ''] ?? member?.name ?? source;
+    const from = serviceAt(source) ?? member?.name ?? source;
     const isMeant = (one: Callee): boolean =>
       port === `${one.number}/${one.protocol}` ||
       (port === `${one.port}/${one.protocol}` && one.addresses.includes(destination));
-    const to = policy.callees?.find(isMeant)?.name ?? port;
+    const target = serviceAt(destination);
+    const to = policy.callees?.find(isMeant)?.name ?? (target ? `${target} on ${port}` : port);
     const before = rows.get(`${from} ${to}`)?.tries ?? 0;
     rows.set(`${from} ${to}`, { from, to, ...(tries !== undefined && { tries: before + tries }) });
     if (rows.size >= refusedRowsMax) break;

@@ -19,6 +19,8 @@ export interface Table {
   readonly body: string;
   /** The number of generated chains, which are named `w0`, `w1` and so on. */
   readonly numbered: number;
+  /** The rules of the table in the `bridge` family, which exists only while there are any. */
+  readonly bridged: readonly string[];
 }
 
 export const baseChain = 'judge';
@@ -86,7 +88,27 @@ export function tableOf(
   return {
     body: [...entranceRules(policy), '}', ...body].join('\n'),
     numbered: numbered.size,
+    bridged: bridgeRules(policy),
   };
+}
+
+/**
+ * Filters the traffic between containers on one bridge, which reaches the `inet` table only if br_netfilter is loaded. Not
+ * every kernel tracks connections on a bridge, so the rules admit all TCP packets except the first of a connection.
+ */
+function bridgeRules({ isolated = {} }: Policy): string[] {
+  const addresses = Object.keys(isolated);
+  if (addresses.length === 0) return [];
+  const allowed = [...Map.groupBy(addresses, (one) => isolated[one]!.join(', '))].flatMap(
+    ([callers, all]) =>
+      callers === '' ? [] : `ip daddr { ${all.join(', ')} } ip saddr { ${callers} } accept`,
+  );
+  return [
+    'tcp flags & (syn | ack) != syn accept',
+    'iifname != "veth*" accept',
+    ...allowed,
+    `ip daddr { ${addresses.join(', ')} } drop`,
+  ];
 }
 
 export interface Load {
@@ -119,9 +141,24 @@ export function loadText({ name, table, stamp, trialMs, formerNumbered }: Load):
     `ct state established,related accept comment "${stamp}"`,
     table.body,
     '}',
+    ...(table.bridged.length === 0 ? [] : bridgeTableText(name, table.bridged)),
     ...(trialMs > 0 ? [`add element ${ours} trial { ipv4 ${timeout}, ipv6 ${timeout} }`] : []),
     '',
   ].join('\n');
+}
+
+/** The hook comes before that of br_netfilter, and so sees the addresses that the client used. */
+function bridgeTableText(name: string, rules: readonly string[]): string[] {
+  return [
+    `add table bridge ${name}`,
+    `flush table bridge ${name}`,
+    `table bridge ${name} {`,
+    `chain ${baseChain} {`,
+    'type filter hook prerouting priority -200; policy accept;',
+    ...rules,
+    '}',
+    '}',
+  ];
 }
 
 /** Returns the commands that remove a table. Adding it first ensures that the delete cannot fail. */

@@ -4,11 +4,11 @@
  */
 import { firewallDefaults, firewallLevel, type FirewallPolicy } from '../schema/settings.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
-import type { DesiredFirewall } from '../schema/desired.ts';
 import { firewallName, type RunningFirewall } from '../host/plugin.ts';
 import type { FirewallAnswer, FirewallReport } from '../host/report-types.ts';
 import commands from '../commands.ts';
-import { firewallOf } from '../plan/render-firewall.ts';
+import { isolateProjects } from './isolate.ts';
+import { previewFirewall, previewIsolation } from './preview.ts';
 import { nodeOf, type Operation } from '../../../daemon/operations/operation.ts';
 import { setHostPort } from './host-ports.ts';
 import { queryFirewall } from '../service.ts';
@@ -19,8 +19,6 @@ import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import { selfHost } from '../../../daemon/member/self.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { liveInstances } from '../../../daemon/health/state/live-instances.ts';
-import { declaredListeners } from '../../../daemon/plan/listeners.ts';
 
 export function firewallOperations(tools: HostTools): readonly Operation[] {
   const plugin = (): RunningFirewall => tools.plugin(firewallName);
@@ -45,6 +43,11 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
     handle(commands['firewall close'], async (context, given) =>
       setHostPort(context, given, null, await neverClosed()),
     ),
+    handle(commands['project isolate'], isolateProjects),
+    handle(commands['project preview-isolation'], async (context, given) => {
+      const desired = previewIsolation(nodeOf(context, given), given.projects);
+      return (await plugin().suppose(desired)).refused;
+    }),
   ];
 }
 
@@ -57,7 +60,7 @@ async function show(
   const report =
     supposed === undefined
       ? ((await plugin.describe()) ?? withoutRules(node))
-      : await plugin.suppose(previewFirewall(node, supposed));
+      : await plugin.suppose(previewFirewall(node, { policy: supposed }));
   const { portRange } = node.envView();
   return {
     host: selfHost(node).name,
@@ -77,26 +80,4 @@ function withoutRules(node: NodeApi): FirewallReport {
         ? 'no configuration has been applied yet'
         : 'the daemon has just started and the previously confirmed rules still apply; try again shortly';
   return { state: 'none', reason, rows: [], refused: [], others: [] };
-}
-
-function previewFirewall(node: NodeApi, policy: FirewallPolicy): DesiredFirewall {
-  const { firewall = firewallDefaults, addresses } = node.envView();
-  const running = liveInstances(node).map(({ host, fact: { service, slot } }) => ({
-    serviceName: service,
-    slot,
-    host: host.id,
-  }));
-  const inputs = node.committedPlan()?.inputs ?? node.planInputs();
-  return firewallOf({
-    clusterId: node.clusterId,
-    self: node.self.host,
-    advertise: selfHost(node).address ?? '',
-    settings: { ...firewall, policy },
-    inputs,
-    listeners: declaredListeners(inputs, node.envView()),
-    addresses,
-    hosts: node.hosts(),
-    instances: [...node.effectivePlacements(), ...running],
-    facts: (topic) => node.facts(topic),
-  });
 }

@@ -43,7 +43,7 @@ export function formatCounters(row: FirewallRow): string {
 export function formatBlocked({ from, to, tries }: RefusedRow): string {
   return tries === undefined
     ? `${from} has connected to ${to} and would be blocked`
-    : `${from} was blocked from reaching ${to} ${tries === 1 ? 'once' : `${tries} times`}: it does not list that service in \`dependsOn\``;
+    : `${from} was blocked from reaching ${to} ${tries === 1 ? 'once' : `${tries} times`}: it shares no network with that service, and declares no dependency on it`;
 }
 
 export function formatOtherFirewall(chain: string): string {

@@ -93,7 +93,7 @@ async function consequencesOf(
   if (policy === 'off')
     return {
       warnings: [
-        'anyone who can reach a host can then reach its services, including those with `allow`; sites keep their own allowlists',
+        'anyone who can reach a host can then reach its published ports, including those with `allow`, and the services outside isolated projects; sites keep their own allowlists',
       ],
     };
   const all = node.hosts().filter(({ liveness }) => liveness !== 'left');

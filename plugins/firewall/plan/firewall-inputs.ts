@@ -2,13 +2,16 @@
  * The inputs for generating one host's firewall, and the service ports that they define. All functions in this module
  * are pure.
  */
+import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { unlistedPortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { FirewallSettings } from '../schema/settings.ts';
 import type { ClusterId } from '../../../crdt/ids.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
+import type { Isolation } from '../../../crdt/projects/isolation.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredTunnel } from '../../api.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { isRoutable } from '../../../daemon/plan/render/render-settings.ts';
 
@@ -17,14 +20,41 @@ export interface FirewallInputs extends Pick<RenderContext, 'self' | 'hosts' | '
   readonly advertise: string;
   readonly settings: FirewallSettings;
   readonly inputs: PlanInputs;
+  readonly isolation: Isolation;
   /** Each service's index into the list of service IP addresses; see `EnvView`. */
   readonly addresses: ReadonlyMap<string, number> | undefined;
   /** Instances that are running, planned or about to start. May contain duplicates. */
   readonly instances: readonly Pick<Placement, 'serviceName' | 'slot' | 'host'>[];
   readonly tunnel?: DesiredTunnel | undefined;
-  /** The services that are reachable on undeclared ports. */
-  readonly otherPorts?: readonly { readonly service: string; readonly address: string }[];
+  /** The names of the services that are reachable on undeclared ports. */
+  readonly withOtherPorts?: ReadonlySet<string>;
   readonly facts: RenderContext['facts'];
+}
+
+/** Whether only its callers may connect to a service. */
+export function isRestricted({ settings, isolation }: FirewallInputs, service: Service): boolean {
+  return ['declared', 'closed'].includes(settings.policy) || isolation.covers(service);
+}
+
+export function addressOfService(
+  { clusterId, addresses }: FirewallInputs,
+  { name }: Service,
+): string | undefined {
+  const place = addresses?.get(name);
+  return place === undefined ? undefined : serviceAddressOf(clusterId, place);
+}
+
+/** Returns the restricted services whose whole address is filtered, not only their declared ports. */
+export function restrictedAddresses(
+  input: FirewallInputs,
+): readonly { readonly service: Service; readonly address: string }[] {
+  return input.inputs.services.flatMap((service) => {
+    const address = addressOfService(input, service);
+    const isFiltered =
+      input.isolation.covers(service) ||
+      (input.withOtherPorts?.has(service.name) === true && isRestricted(input, service));
+    return isFiltered && address !== undefined ? { service, address } : [];
+  });
 }
 
 export interface NumberedPort {
@@ -41,11 +71,10 @@ export interface NumberedPort {
  */
 export const numberedPorts = memoized((inputs: PlanInputs): readonly NumberedPort[] => {
   const numbers = new Map(inputs.numbers);
-  const images = new Map(inputs.images?.map((image) => [image.reference, image]));
   const ports = inputs.services.filter(isRoutable).flatMap((service) =>
     [
       ...service.ports,
-      ...unlistedPortsOf(service, images.get(service.image), inputs.sites),
+      ...unlistedPortsOf(service, imageOf(service, inputs.images), inputs.sites),
     ].flatMap((port) => {
       const key = `${service.name}/${port.name}`;
       const number = numbers.get(key);

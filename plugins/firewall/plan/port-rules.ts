@@ -7,8 +7,9 @@ import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DesiredFirewall, DesiredRule } from '../schema/desired.ts';
-import { callersOf, hostsOfServices } from './callers.ts';
-import { isChosen, numberedPorts } from './firewall-inputs.ts';
+import { everyPort } from '../../../crdt/projects/isolation.ts';
+import { hostsOfServices } from './service-hosts.ts';
+import { isChosen, isRestricted, numberedPorts, restrictedAddresses } from './firewall-inputs.ts';
 import type { FirewallInputs, NumberedPort } from './firewall-inputs.ts';
 import { aliasOf, tunnelInterfaceOf } from '../../../crdt/addresses/tunnel-address.ts';
 import { isOlderPortDispute } from '../../../crdt/older-reasons.ts';
@@ -43,13 +44,13 @@ function tunnelOf(
   input: FirewallInputs,
   groupOf: (hosts: readonly HostId[]) => number,
 ): DesiredFirewall['tunnel'] {
-  const { tunnel, self, settings, otherPorts = [] } = input;
+  const { tunnel, self, isolation } = input;
   if (tunnel === undefined) return undefined;
   const hostsOf = hostsOfServices(input);
-  const aliases = (['declared', 'closed'].includes(settings.policy) ? otherPorts : [])
-    .filter(({ service }) => hostsOf(service).includes(self))
+  const aliases = restrictedAddresses(input)
+    .filter(({ service }) => hostsOf(service.name).includes(self))
     .map(({ service, address }) => {
-      const callers = callersOf(input.inputs).get(service) ?? [];
+      const callers = isolation.callersOf(service, everyPort);
       return [aliasOf(tunnel.address, address), groupOf(callers.flatMap(hostsOf))] as const;
     });
   const [link, isRequired] = [tunnelInterfaceOf(self), tunnel.stage === 'on'];
@@ -107,16 +108,18 @@ function fixedRules(input: FirewallInputs, others: OthersPorts): readonly Desire
   const here = new Set(
     input.instances.filter(({ host }) => host === input.self).map(({ serviceName }) => serviceName),
   );
+  const { roles = [] } = input.inputs.hosts.find(({ id }) => id === input.self) ?? {};
   const rules = { own: [] as DesiredRule[], everywhere: [] as DesiredRule[] };
   for (const one of numberedPorts(input.inputs)) {
     const { service, port, key } = one;
     const isOnHost = service.networkMode === 'host';
     const reach = isOnHost ? undefined : service.publish?.[port.name];
     if (port.host === undefined || reach === 'loopback' || others.hasFixed(one)) continue;
-    if (reach === undefined && !here.has(service.name)) continue;
+    const isForwarded = reach !== undefined && input.isolation.isForwardedBy(service, reach, roles);
+    if (!isForwarded && !here.has(service.name)) continue;
     const isAnywhere = isOnHost || port.expose === 'public';
     const at = isHostAddress(reach) ? reach : isAnywhere ? undefined : input.advertise;
-    const networks = service.allow;
+    const networks = input.settings.policy === 'off' ? undefined : service.allow;
     rules[reach === 'cluster' ? 'everywhere' : 'own'].push({
       kind: 'fixed',
       protocol: port.protocol,
@@ -140,12 +143,13 @@ function numberRules(
   groupOf: (hosts: readonly HostId[]) => number,
 ): readonly DesiredRule[] {
   const hostsOf = hostsOfServices(input);
-  const isDeclared = ['declared', 'closed'].includes(input.settings.policy);
-  const declaredFor = isDeclared ? declaredClients(input, hostsOf) : null;
+  const declaredFor = declaredClients(input, hostsOf);
   return numberedPorts(input.inputs).flatMap((one): DesiredRule | [] => {
     if (isChosen(one) || others.hasNumber(one)) return [];
     if (!hostsOf(one.service.name).includes(input.self)) return [];
-    const clients = declaredFor?.(one) ?? null;
+    const isOpen = !isRestricted(input, one.service);
+    if (isOpen && input.settings.policy === 'off') return [];
+    const clients = isOpen ? null : declaredFor(one);
     return {
       kind: 'number',
       protocol: one.port.protocol,
@@ -162,16 +166,19 @@ function numberRules(
  * every host must be allowed, because any of them may forward outside traffic to the port.
  */
 function declaredClients(
-  { inputs, listeners }: FirewallInputs,
+  { inputs, listeners, isolation }: FirewallInputs,
   hostsOf: (service: string) => readonly HostId[],
 ): (port: NumberedPort) => { readonly hosts: readonly HostId[]; readonly words: string } | null {
-  const callers = callersOf(inputs);
   const byBackend = Map.groupBy(listeners, ({ backend }) => backend);
   const hosts = inputs.hosts.toSorted((a, b) => compareText(a.name, b.name));
   return ({ service, port, key }) => {
     const reach = service.publish?.[port.name];
-    if (port.host !== undefined && reach !== undefined && reach !== 'loopback') return null;
-    const services = callers.get(key) ?? [];
+    const isPublished = port.host !== undefined && reach !== undefined && reach !== 'loopback';
+    if (isPublished && !isolation.covers(service)) return null;
+    const forwarders = isPublished
+      ? hosts.filter((host) => isolation.isForwardedBy(service, reach, host.roles))
+      : [];
+    const services = isolation.callersOf(service, port.name);
     const roles = new Set(byBackend.get(key)?.map(({ role }) => role));
     const balancers = [
       ...new Set([...roles].flatMap((role) => hosts.filter((host) => host.roles.includes(role)))),
@@ -179,10 +186,11 @@ function declaredClients(
     const named = services.filter((name) => name !== service.name);
     const parts = [
       balancers.length > 0 && `load balancers ${firstOf(balancers.map(({ name }) => name))}`,
+      isPublished && 'its published port',
       firstOf(named),
     ].filter(Boolean);
     return {
-      hosts: [...services.flatMap(hostsOf), ...balancers.map(({ id }) => id)],
+      hosts: [...services.flatMap(hostsOf), ...[...balancers, ...forwarders].map(({ id }) => id)],
       words: `for ${parts.join(' and ') || 'its own instances only'}`,
     };
   };

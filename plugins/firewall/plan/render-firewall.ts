@@ -1,5 +1,4 @@
 /** Generates the desired firewall configuration for one host. All functions in this module are pure. */
-import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import {
@@ -13,28 +12,32 @@ import type { DesiredView } from '../../api.ts';
 import type {
   DesiredFirewall,
   DesiredHostPort,
-  DesiredInside,
   FirewallMember,
   Destination,
 } from '../schema/desired.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
-import { callersOf } from './callers.ts';
-import { isChosen, numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
+import { isolationOf } from '../../../crdt/projects/isolation.ts';
+import { containerRules } from './container-rules.ts';
+import { addressOfService, numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
 import { portRules } from './port-rules.ts';
 import { tunnelTopic } from '../../../crdt/facts/tunnel-fact.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { serverPorts } from '../../servers/schema.ts';
-import { definedFields } from '../../../daemon/base/defined.ts';
 
 export function renderFirewall(context: RenderContext): Pick<DesiredView, 'firewall'> {
   const { self, view, committed, document, hosts, live } = context;
   if ((document.needs ?? firstLevel) < firewallLevel) return {};
+  const outgoing = outgoingOf(context);
+  const { firewall: settings = firewallDefaults } = document;
+  // Any operator can turn the firewall off, which must not lift an admin's restrictions.
+  const policy = settings.policy === 'off' && outgoing !== undefined ? 'own' : settings.policy;
   const firewall = firewallOf({
     clusterId: view.clusterId,
     self,
     advertise: view.advertise,
-    settings: document.firewall ?? firewallDefaults,
+    settings: { ...settings, policy },
     inputs: committed.inputs,
+    isolation: isolationOf(committed.inputs, document),
     addresses: document.addresses,
     hosts,
     instances: [
@@ -43,25 +46,23 @@ export function renderFirewall(context: RenderContext): Pick<DesiredView, 'firew
       ...view.instances.map(({ service, slot }) => ({ serviceName: service, slot, host: self })),
     ],
     tunnel: view.tunnel,
-    otherPorts: view.routes.flatMap(({ service, address, otherPorts }) =>
-      otherPorts && address ? { service, address } : [],
-    ),
+    withOtherPorts: new Set(view.routes.flatMap((one) => (one.otherPorts ? one.service : []))),
     listeners: context.listeners,
     facts: (topic) => context.facts(topic),
   });
-  const outgoing = outgoingOf(context);
-  if (outgoing === undefined) return { firewall };
-  // Any operator can turn the firewall off, which must not lift an admin's restrictions.
-  const policy = firewall.policy === 'off' ? 'own' : firewall.policy;
-  return { firewall: { ...firewall, outgoing, policy } };
+  return { firewall: { ...firewall, ...(outgoing && { outgoing }) } };
 }
 
 export function firewallOf(input: FirewallInputs): DesiredFirewall {
   const { policy } = input.settings;
   const members = membersOf(input);
   const ports = numberedPorts(input.inputs);
-  const own = ports.flatMap(({ service }) => ownAddressOf(input, service.name) ?? []);
-  own.push(...(input.otherPorts ?? []).map(({ address }) => address));
+  const withOtherPorts = input.inputs.services.filter(({ name }) =>
+    input.withOtherPorts?.has(name),
+  );
+  const own = [...ports.map(({ service }) => service), ...withOtherPorts].flatMap(
+    (service) => addressOfService(input, service) ?? [],
+  );
   const ids = members.map(({ host }) => host);
   return {
     policy,
@@ -70,17 +71,9 @@ export function firewallOf(input: FirewallInputs): DesiredFirewall {
     ...portRules(input, ids),
     serviceAddresses:
       ports.length + own.length === 0 ? [] : [virtualAddressOf(input.clusterId), ...new Set(own)],
-    ...(policy === 'declared' || policy === 'closed' ? { inside: insideOf(input) } : {}),
+    ...containerRules(input),
     hostPorts: hostPortsOf(input),
   };
-}
-
-function ownAddressOf(
-  { clusterId, addresses }: FirewallInputs,
-  service: string,
-): string | undefined {
-  const place = addresses?.get(service);
-  return place === undefined ? undefined : serviceAddressOf(clusterId, place);
 }
 
 /**
@@ -97,33 +90,6 @@ function membersOf({ hosts, facts }: FirewallInputs): readonly FirewallMember[] 
       const all = [address, tunnels.get(node), declared.get(node)].flatMap((one) => one ?? []);
       return { host: id, name, addresses: [...new Set(all)].toSorted(compareText) };
     });
-}
-
-function insideOf(input: FirewallInputs): DesiredInside {
-  const own = input.instances
-    .filter(({ host }) => host === input.self)
-    .map(({ serviceName, slot }) => [`${serviceName}-${slot}`, serviceName] as const)
-    .toSorted(([a], [b]) => compareText(a, b));
-  const here = new Set(own.map(([, service]) => service));
-  const callers = callersOf(input.inputs);
-  const callersHere = (key: string): readonly string[] =>
-    (callers.get(key) ?? []).filter((name) => here.has(name));
-  const callees = numberedPorts(input.inputs).map((one) => ({
-    service: one.service.name,
-    portName: one.port.name,
-    protocol: one.port.protocol,
-    ...(isChosen(one) ? {} : { number: one.number }),
-    container: one.port.container,
-    ...definedFields({ address: ownAddressOf(input, one.service.name) }),
-    callers: callersHere(one.key),
-  }));
-  const others =
-    input.otherPorts?.map((one) => [one.address, callersHere(one.service)] as const) ?? [];
-  return {
-    instances: Object.fromEntries(own),
-    callees,
-    ...(others.length > 0 && { otherPorts: Object.fromEntries(others) }),
-  };
 }
 
 /**

@@ -4,6 +4,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { OutgoingLimits } from './outgoing.ts';
 
 export interface DesiredFirewall {
+  /** Under `off`, only the rules of isolated projects and of sites are listed, and they apply only if `inside` is set. */
   readonly policy: FirewallPolicy;
   /** The address at which other cluster members reach this host. */
   readonly advertise: string;
@@ -74,8 +75,13 @@ export interface DesiredInside {
   /** The service of each instance on this host. */
   readonly instances: Readonly<Record<string, string>>;
   readonly callees: readonly DesiredCallee[];
-  /** The services on this host that may use undeclared ports, by the address of the service that they call. */
-  readonly otherPorts?: Readonly<Record<string, readonly string[]>>;
+  /** The services on this host that may use the undeclared ports at a service's address. */
+  readonly otherPorts?: readonly Required<Pick<DesiredCallee, 'service' | 'address' | 'callers'>>[];
+  /**
+   * The isolated services on this host, with the services that may connect to their containers' own addresses. A container
+   * that is not in `instances` is then closed to all. Omitted if the environment has no isolated project.
+   */
+  readonly isolated?: Readonly<Record<string, readonly string[]>>;
 }
 
 export interface DesiredCallee {

@@ -119,7 +119,7 @@ const policies: Readonly<Record<FirewallAnswer['policy'], string>> = {
     'Each service accepts connections only from its load balancers and from services that depend on it. Ports of other programs are not affected.',
   closed:
     'Each service accepts connections only from its load balancers and from services that depend on it. Ports of other programs are closed, unless you allow them or they were in use when this policy took effect.',
-  off: 'Trellis does not block any traffic.',
+  off: 'Trellis blocks only the traffic that would cross the boundary of a project.',
 };
 
 function setPolicy(policy: string, about: string): Action {

@@ -135,8 +135,8 @@ export class Rig {
       sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.accept_dad=0
       ip link add eth0 type veth peer name eth0 netns ${this.lan.name}
       ip link add ${bridge} type bridge
-      ip link add box type veth peer name eth0 netns ${this.box.name}
-      ip link set box master ${bridge} up; bridge link set dev box hairpin on
+      ip link add veth0 type veth peer name eth0 netns ${this.box.name}
+      ip link set veth0 master ${bridge} up; bridge link set dev veth0 hairpin on
       ip addr add ${host.v4}/24 dev eth0; ip addr add ${host.v6}/64 dev eth0; ip link set eth0 up
       ip addr add 10.99.0.1/24 dev ${bridge}; ip addr add fd99::1/64 dev ${bridge}; ip link set ${bridge} up
       ip addr add ${virtualAddress}/32 dev lo scope host; ip route add local ${dbAddress} dev lo`);

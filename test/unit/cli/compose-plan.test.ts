@@ -97,7 +97,6 @@ networks: { lone: {}, edge: { name: edge }, closed: { name: closed, internal: tr
       'shared-network-names': ['edge', 'vault'],
       'internal-shared-network': ['vault'],
       'restarted-after-error': ['vault'],
-      'networks-not-isolated': ['web', 'db', 'lone', 'edge'],
       'port-range': ['db'],
       'client-address': ['db', 'lone'],
     });

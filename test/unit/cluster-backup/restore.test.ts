@@ -7,6 +7,7 @@ import { recordPuts, sourcePut } from '../../../plugins/git/schema.ts';
 import { driftOf, fingerprintOf } from '../../../plugins/git/drift.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
+import { awaitingIsolation } from '../../../crdt/projects/isolation.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 
@@ -17,7 +18,12 @@ test("a restore leaves out the old cluster's pools, volumes and machines", async
   const pointers = ['/pools/h1', '/volumes/db', ...metal.map((path) => `/metal/${path}`)];
   const settings = pointers.map((pointer) => ({ object: 'settings', pointer, value: '{}' }));
   const restore = handle(commands['backup write'], (context) =>
-    restoreConfiguration(context, { fields: [JSON.stringify(settings)], hosts: [], createdMs: 0 }),
+    restoreConfiguration(context, {
+      fields: [JSON.stringify(settings)],
+      hosts: [],
+      createdMs: 0,
+      level: knownLevel,
+    }),
   );
   await runOperation([restore], 'backup/write', {}, { node });
   expect(node.envView().block).toBeUndefined();
@@ -48,9 +54,27 @@ services: { shop-web: { role: web, image: shop-web }, shop-db: { role: web, imag
   ];
   const fields = [...fieldsOf(old.reader(), false), JSON.stringify(git)];
   const restore = handle(commands['backup write'], (context) =>
-    restoreConfiguration(context, { fields, hosts: [], createdMs: 0 }),
+    restoreConfiguration(context, { fields, hosts: [], createdMs: 0, level: knownLevel }),
   );
   await runOperation([restore], 'backup/write', {}, { node });
   expect(driftOf(node.envView(), 'shop')).toEqual(['site removed.test']);
   expect(node.envView().gitProjects?.get('shop')?.request).not.toBe('old');
+});
+
+test.each([
+  [9, ['shop']],
+  [10, []],
+])('a backup of level %i leaves these projects open: %j', async (level, open) => {
+  const [old, node] = [new FakeNode(['h1']), new FakeNode(['h1'])];
+  await runOperation(envOperations, 'env/set', { key: 'level', value: `${knownLevel}` }, { node });
+  const text = `apiVersion: trellis/v1
+roles: { web: {} }
+storage: { shop: { role: web, path: /srv/trellis/shop } }`;
+  await runOperation(applyOperations, 'desired/apply', { text, source: 'shop' }, { node: old });
+  const fields = fieldsOf(old.reader(), false);
+  const restore = handle(commands['backup write'], (context) =>
+    restoreConfiguration(context, { fields, hosts: [], createdMs: 0, level }),
+  );
+  await runOperation([restore], 'backup/write', {}, { node });
+  expect(awaitingIsolation(node.envView()).map(({ name }) => name)).toEqual(open);
 });

@@ -12,6 +12,7 @@ import type { ClusterId, HostId, NodeId } from '../../../crdt/ids.ts';
 import { levelOfPuts, levelPut } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
+import { isolationOf } from '../../../crdt/projects/isolation.ts';
 import { buildEnvView } from '../../../crdt/view.ts';
 import { firewallOf, renderFirewall } from '../../../plugins/firewall/plan/render-firewall.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
@@ -107,6 +108,7 @@ function firewallOn(
     advertise: hosts.find(({ name }) => name === self)?.address ?? '',
     settings: { ...firewallDefaults, ...settings },
     inputs,
+    isolation: isolationOf(inputs, view),
     listeners: declaredListeners(inputs),
     addresses: view.addresses,
     hosts,
