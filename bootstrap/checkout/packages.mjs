@@ -51,6 +51,8 @@ export const fullPackages = [
   ...releasePackages,
   // The storage tests run a real database in their own containers.
   { name: 'postgresql', has: () => hasPostgres('/usr/lib/postgresql') },
+  // The isolation tests run databases that have no password.
+  { name: 'redis-server', has: () => onPath('redis-server') },
   // mmdebstrap builds the root file systems for test hosts that run systemd and for test virtual machines.
   { name: 'mmdebstrap', has: () => onPath('mmdebstrap') },
   // The web UI tests run in a real browser.

@@ -1,12 +1,15 @@
 /**
  * Runs generated projects under Docker Compose on one host, and under Trellis on three: as placed, after an update, after
- * a move and after a power cut. Their containers must report the same, unless the plan has named the difference.
+ * a move and after a power cut. Their containers must report the same, unless the plan has named the difference,
+ * and the same pairs of them must be able to connect.
  * TRELLIS_COMPOSE_SEEDS, such as 5-8, selects other seeds.
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { Difference } from '../../crdt/compose/differences.ts';
 import type { ProjectRow } from '../../daemon/answers/project.ts';
+import type { NameRow } from '../../daemon/answers/service.ts';
+import { clusterName } from '../../crdt/compose/project-name.ts';
 import { eventually } from '../await.ts';
 import {
   filesOf,
@@ -15,6 +18,7 @@ import {
   type ProbeService,
 } from '../conformance/compose/probe-projects.ts';
 import {
+  connectedPairs,
   makeProbeImage,
   probeContainers,
   reportOf,
@@ -109,7 +113,18 @@ function expectStartOrder({ project }: Run, containers: readonly ProbeContainer[
   }
 }
 
-async function runUnderCompose(runs: readonly Run[]): Promise<void> {
+function containersOf(
+  { hosts }: Testbed,
+  runs: readonly Run[],
+): Promise<readonly ProbeContainer[]> {
+  return probeContainers(
+    hosts,
+    runs.map(({ project }) => project.name),
+  );
+}
+
+/** Returns the pairs of containers that can connect. */
+async function runUnderCompose(runs: readonly Run[]): Promise<readonly string[]> {
   const host = reference.host(0);
   const compose = await dockerCompose();
   for (const network of new Set(runs.flatMap(({ project }) => project.sharedNetwork ?? [])))
@@ -134,7 +149,9 @@ async function runUnderCompose(runs: readonly Run[]): Promise<void> {
     };
     expect(run.expected.filter(isSettled)).toEqual(before.filter(isSettled));
   });
+  const pairs = await connectedPairs(await containersOf(reference, runs));
   await host.powerCut();
+  return pairs;
 }
 
 /**
@@ -199,6 +216,25 @@ async function compare(runs: readonly Run[], what: string): Promise<void> {
   expect(foreign, what).toEqual([]);
 }
 
+/** Tries every service from every container: by its name in the cluster, its addresses and its cluster port. */
+async function comparePairs(runs: readonly Run[], expected: readonly string[]): Promise<void> {
+  const names = runs.flatMap(({ project }) =>
+    project.services.map(({ name }) => `${clusterName(project.name, name)}:81`),
+  );
+  const ports = (await cluster.ask<NameRow[]>(0, 'names/show')).flatMap((row) => [
+    `${row.ownAddress}:${row.container}`,
+    ...[row.address, ...cluster.bed.hosts.map(({ ip }) => ip)].map((one) => `${one}:${row.number}`),
+  ]);
+  const areConnected = async () => {
+    const pairs = await connectedPairs(await containersOf(cluster.bed, runs), [...names, ...ports]);
+    expect(pairs).toEqual(expect.arrayContaining([...expected]));
+    return pairs;
+  };
+  // A missing connection may be a timeout on a busy machine, but a surplus one is never tried again.
+  const pairs = await eventually(areConnected, { ...patiently, what: 'all pairs connect' });
+  expect(pairs).toEqual(expected);
+}
+
 async function apply(run: Run, updated?: string): Promise<void> {
   const file = write(cluster.bed.host(0), run.project, updated);
   const answer = await cluster.json<Pick<Run, 'differences'>>(0, ['apply', '-f', file]);
@@ -236,15 +272,17 @@ it.each(rounds)(
     const runs = Array.from({ length: to - from + 1 }, (_, i) => projectsOf(from + i))
       .flat()
       .map((project): Run => ({ project, expected: [], differences: [] }));
-    await runUnderCompose(runs);
+    const pairs = await runUnderCompose(runs);
     await Promise.all(runs.map((run) => apply(run)));
     await untilEach({ bed: cluster.bed, runs, what: 'starts in order' }, expectStartOrder);
     await compare(runs, 'as placed');
+    await comparePairs(runs, pairs);
     await update(runs);
     await compare(runs, 'after an update');
     const victim = cluster.bed.host(1 + (index % 2));
     await moveAll(runs, victim.name);
     await compare(runs, 'after a move');
+    await comparePairs(runs, pairs);
     await cluster.waitVoters(3);
     await untilReplicated(cluster, 0);
     await victim.powerCut();

@@ -99,7 +99,7 @@ test('upgrade', async ({ task }) => {
   await guide.type('tar -xzf /root/new.tar.gz');
   await guide.through('restart trellis-guard');
   await guide.type('trellis host ls', { until: /h1 +ready.*1\.0\.2/ });
-  await guide.through('level 9');
+  await guide.through('level 10');
 });
 
 test('floating-address', async ({ task }) => {

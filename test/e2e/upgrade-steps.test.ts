@@ -1,4 +1,4 @@
-/** Follows the changelog's steps for upgrading from the last release, on three installed hosts with a busy PostgreSQL, a Git project and a token. */
+/** Follows the changelog's steps for upgrading from 0.3.0, on three installed hosts with a busy PostgreSQL, a Git project and a token. */
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -23,7 +23,10 @@ const versions = async () => (await cluster.hosts(0)).map((host) => host.version
 const primary = async () => (await cluster.holders('storage bank'))[0]!.index;
 
 beforeAll(async () => {
-  const bundle = await bundleCommit(releasedCommits().at(-1)!, dir);
+  const bundle = await bundleCommit(
+    releasedCommits().find((one) => one.startsWith('c9d8c0bf'))!,
+    dir,
+  );
   const { file } = await buildBundle(dir, version, addOtherRuntime);
   cluster = await SystemdCluster.install({ hosts: 3, bundle, packages: ['git'] });
   await cluster.waitVoters(3);

@@ -40,8 +40,15 @@ echo "variable=$SHOWN"
 echo "files=$(cd /data 2>/dev/null && grep . * | tr '\\n' ' ')"
 `;
 
+/** Connects to all targets in the query at once, and prints who answered. */
+const reach = `#!/bin/sh
+printf 'Content-Type: text/plain\\r\\n\\r\\n'
+for target in $(echo "$QUERY_STRING" | tr , ' '); do timeout 4 wget -qO- "http://$target/id" 2>/dev/null & done
+wait
+`;
+
 export function makeProbeImage(host: LocalHost): Promise<string> {
-  const files = { '/bin/probe': main, '/www/cgi-bin/report': report };
+  const files = { '/bin/probe': main, '/www/cgi-bin/report': report, '/www/cgi-bin/reach': reach };
   return makeImage(host, probeImage, { files, command: ['/bin/probe'] });
 }
 
@@ -54,7 +61,8 @@ export interface ProbeContainer {
   readonly exitCode: number;
   readonly startedMs: number;
   readonly finishedMs: number;
-  readonly address: string | undefined;
+  /** Its address on each of its networks. */
+  readonly addresses: readonly string[];
 }
 
 /** Lists the containers of these projects that have been started, on every host that is on. */
@@ -83,7 +91,7 @@ export async function probeContainers(
         exitCode: State.ExitCode,
         startedMs: Date.parse(State.StartedAt),
         finishedMs: Date.parse(State.FinishedAt),
-        address: Object.values(NetworkSettings.Networks)[0]?.IPAddress,
+        addresses: Object.values(NetworkSettings.Networks).map(({ IPAddress }) => IPAddress),
       };
     });
   };
@@ -94,11 +102,33 @@ export async function probeContainers(
 export async function reportOf(containers: readonly ProbeContainer[]): Promise<string[]> {
   const running = containers.filter(({ state }) => state === 'running');
   const reports = await Promise.all(
-    running.map(async ({ host, service, address }) => {
+    running.map(async ({ host, service, addresses: [address] }) => {
       const url = `http://${address}/cgi-bin/report`;
       const text = await host.mustExec(['busybox', 'wget', '-qO-', url], { timeoutMs: 20_000 });
       return text.split('\n').flatMap((line) => (line === '' ? [] : `${service} ${line}`));
     }),
   );
   return reports.flat().toSorted();
+}
+
+/**
+ * Returns which containers can connect to which services, as sorted lines such as 'shop/web > shop/db'. Each tries every
+ * address of the containers on its host, and all of `targets`.
+ */
+export async function connectedPairs(
+  containers: readonly ProbeContainer[],
+  targets: readonly string[] = [],
+): Promise<string[]> {
+  const running = containers.filter(({ state }) => state === 'running');
+  const pairs = await Promise.all(
+    running.map(async ({ host, project, service, addresses: [address] }) => {
+      const local = running.flatMap((one) => (one.host === host ? one.addresses : []));
+      const query = [...local.map((one) => `${one}:81`), ...targets].join();
+      const url = `http://${address}/cgi-bin/reach?${query}`;
+      const text = await host.mustExec(['busybox', 'wget', '-qO-', url], { timeoutMs: 30_000 });
+      const answers = new Set(text.split('\n').filter((line) => line !== ''));
+      return [...answers].map((answer) => `${project}/${service} > ${answer}`);
+    }),
+  );
+  return pairs.flat().toSorted();
 }
