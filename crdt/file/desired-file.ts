@@ -74,12 +74,12 @@ const topFields = ['apiVersion', ...objectKinds.map(sectionInFile)];
  * services, which the file may refer to. The text is limited to `textBytesMax`; 10,000 services take about two seconds.
  */
 export function parseDesiredFile(
-  text: string,
+  text: string | FileNode,
   fileName: string,
   existing?: ExistingServices,
 ): { ok: DesiredFile } | { errors: FileError[] } {
   const errors = new FileErrors(fileName);
-  const written = parseTree(text, errors);
+  const written = typeof text === 'string' ? parseTree(text, errors) : text;
   if (written === null) return { errors: errors.sorted() };
   const tree = withSentFiles(written, existing?.sent ?? [], errors);
   const foreign = foreignFormat(tree);

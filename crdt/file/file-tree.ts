@@ -186,6 +186,19 @@ export function parseTree(
   return new TreeBuilder(lines, errors, options).build(document.contents as Node);
 }
 
+/** Returns the tree of plain data that no file has, so that the readers of files can validate it. Its line numbers are 0. */
+export function treeOf(value: unknown): FileNode {
+  const at = { line: 0, column: 0 };
+  if (Array.isArray(value)) return { kind: 'list', items: value.map(treeOf), ...at };
+  if (typeof value === 'object' && value !== null) {
+    const entries = Object.entries(value).filter(([, inner]) => inner !== undefined);
+    const nodes = entries.map(([key, inner]) => ({ key, at, value: treeOf(inner) }));
+    return { kind: 'map', entries: nodes, ...at };
+  }
+  const scalar = value as ScalarNode['value'];
+  return { kind: 'scalar', value: scalar, text: String(scalar), ...at };
+}
+
 interface FieldRules {
   readonly known: readonly string[];
   readonly unsupported?: Readonly<Record<string, string>>;

@@ -158,8 +158,8 @@ export interface ApplyValues {
   readonly secrets?: Readonly<Record<string, string>> | undefined;
   /** The variables of each Compose service whose values came from outside its file. */
   readonly localVariables?: Readonly<Record<string, readonly string[]>> | undefined;
-  /** Set if the file is an export that was edited by hand. */
-  readonly was?: string | undefined;
+  /** Set if the file is an edit of these objects. */
+  readonly was?: DesiredFile | undefined;
   /** How each image is obtained; see `PullPolicies`. */
   readonly looks?: Readonly<Record<string, unknown>> | undefined;
   readonly uploaded?: Readonly<Record<string, string>> | undefined;

@@ -12,5 +12,9 @@ export { situationOf } from '../health/situation.ts';
 export { findingsIn } from '../health/findings/findings.ts';
 /** The order of findings. */
 export { findingRanks } from '../health/findings/draft.ts';
-/** Applies a desired-state file, as `trellis apply` does. */
-export { applyDesiredState } from '../operations/desired/run-apply.ts';
+/** Writes a desired state with the checks, plan and deployment record of `trellis apply`. */
+export { deploy } from '../operations/desired/run-apply.ts';
+/** Validates changed objects for `deploy`. */
+export { editOfObjects } from '../operations/desired/compare-file.ts';
+/** Completes new objects with their default values. */
+export { withDefaults } from '../../crdt/file/desired-file.ts';

@@ -23,7 +23,7 @@ import { detached } from './import-dir.ts';
 import { directoriesOnHost, pinningPaths } from './mounts.ts';
 import { assertDataIsHere, showsFailure } from './rollback-rules.ts';
 import { restoreAbandoned, abandonData, storedPaths } from './earlier-data.ts';
-import { applyDesiredState, applyParsed } from '../../daemon/operations/desired/run-apply.ts';
+import { applyDesiredState, deploy } from '../../daemon/operations/desired/run-apply.ts';
 import { describeDifference } from '../../daemon/commands/views/project-report.ts';
 import { parse } from '../../daemon/operations/desired/compare-file.ts';
 import { selfHost } from '../../daemon/member/self.ts';
@@ -217,7 +217,7 @@ async function prepare(
     ];
     return { ...edit, message: `create storage ${project} for its adoption`, puts };
   };
-  await applyParsed(context, params, { file, was: undefined, beforeWrite });
+  await deploy(context, params, { file, beforeWrite });
   const made = node.envView().storage.get(project)!;
   assertMayInitialize(node, made, selfHost(node));
   for (const [image, id] of images) {
@@ -275,7 +275,7 @@ async function switchOver(
     puts: [...edit.puts, { object: storage.id, pointer: '/begin', value }],
   });
   const file = await parse(context, node, params);
-  await applyParsed(detached(context), params, { file, was: undefined, beforeWrite });
+  await deploy(detached(context), params, { file, beforeWrite });
 }
 
 async function undo(
@@ -335,11 +335,8 @@ async function moveBack(
   context.progress('returning to the original');
   if (hasRun) await journal.save(project, { ...entry, phase: 'switching' });
   else await journal.settle(project);
-  const removal = { ...defaults, source: project, text: 'apiVersion: trellis/v1\n' };
-  await applyDesiredState(detached(context), {
-    ...removal,
-    ...(hasRun && { wait: true, watchMs: 0 }),
-  });
+  const removal = { ...defaults, source: project, ...(hasRun && { wait: true, watchMs: 0 }) };
+  await deploy(detached(context), removal, { file: { fileName: 'file', services: [], roles: [] } });
   await journal.settle(project);
   const abandoned = await abandonData(project, context.clock.wallMs());
   await journal.save(project, null);

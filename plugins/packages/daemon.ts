@@ -7,7 +7,7 @@ import commands from './commands.ts';
 import { confine } from './confine.ts';
 import { inputOf, type Converted, type Given } from './input.ts';
 import { checkSignature, signerFor } from './signature.ts';
-import { applyParsed } from '../../daemon/operations/desired/run-apply.ts';
+import { deploy } from '../../daemon/operations/desired/run-apply.ts';
 import { parse } from '../../daemon/operations/desired/compare-file.ts';
 import { unknownRole } from '../../daemon/compose/read-project.ts';
 import type { ApplyAnswer } from '../../daemon/answers/desired.ts';
@@ -92,7 +92,7 @@ async function run(context: OperationContext, given: Given): Promise<ApplyAnswer
     extraPuts.push({ object, pointer: '/source', value: commandSource });
   }
   if (!given.dryRun) await send();
-  const answer = await applyParsed(context, { ...params, extraPuts }, { file, was: undefined });
+  const answer = await deploy(context, { ...params, extraPuts }, { file });
   const tags = file.services.filter(({ image }) => !isShipped && !image.includes('@sha256:'));
   const loose = tags.map(
     ({ image }) => `image ${image} has no digest, so a signature does not cover its contents`,

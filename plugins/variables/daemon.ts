@@ -17,8 +17,8 @@ import { nameSchema } from '../../crdt/records.ts';
 import { variablesPointer, localVariables } from '../../crdt/file/project-origin.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { shortSource } from '../../crdt/file/edit-message.ts';
-import { commandSource, objectInFile } from '../../crdt/kinds/object.ts';
-import { definePlugin, applyDesiredState } from '../../daemon/sdk/daemon.ts';
+import { commandSource } from '../../crdt/kinds/object.ts';
+import { definePlugin, deploy, editOfObjects, withDefaults } from '../../daemon/sdk/daemon.ts';
 import {
   nodeOf,
   handle,
@@ -62,6 +62,9 @@ const changeParams = {
     .describe('The `env_file` whose place the variables take if it is missing.'),
 };
 
+type ChangeParams = ParamsOf<(typeof commands)['project set-variables']> &
+  z.infer<z.ZodObject<typeof changeParams>>;
+
 /** `secret` names the secret that gets the value if the origin is `secret`. */
 type VariableChange = z.infer<typeof changeSchema> & { readonly secret?: string };
 
@@ -92,12 +95,7 @@ export default definePlugin({
 
 async function setVariables(
   context: OperationContext,
-  {
-    variables,
-    envFile,
-    ...given
-  }: ParamsOf<(typeof commands)['project set-variables']> &
-    z.infer<z.ZodObject<typeof changeParams>>,
+  { variables, envFile, ...given }: ChangeParams,
 ): Promise<VariablesChanged> {
   const node = nodeOf(context, given);
   const [view, project] = [node.envView(), given.source];
@@ -125,14 +123,22 @@ async function setVariables(
     return { before, after, puts: [...puts, ...overridePuts(view, after, changes)] };
   });
   const created = [...secrets.keys()].filter((name) => !view.secrets.has(name));
+  const fileName = `the variables of ${project}`;
+  const edit = await editOfObjects(
+    context,
+    fileName,
+    { services: edits.map(({ before }) => before) },
+    {
+      services: edits.map(({ after }) => after),
+      secrets: withDefaults(
+        'secret',
+        created.map((name) => ({ name })),
+      ),
+    },
+  );
   const params = {
     ...given,
-    fileName: `the variables of ${project}`,
-    was: fileText(edits.map(({ before }) => before)),
-    text: fileText(
-      edits.map(({ after }) => after),
-      created,
-    ),
+    fileName,
     secrets: Object.fromEntries(secrets),
     extraPuts: [
       ...stored.puts,
@@ -143,9 +149,9 @@ async function setVariables(
   };
   const names = firstOf([...new Set(variables.map(({ name }) => name))]);
   const message = `project ${shortSource(project)}: change ${names}`.slice(0, 400);
-  const beforeWrite = (edit: Edit): Edit => ({ ...edit, message });
+  const beforeWrite = (written: Edit): Edit => ({ ...written, message });
   // A newer image with the same tag on this host must not be deployed along with a variable.
-  const answer = await applyDesiredState(context, params, { hasImages: true, beforeWrite });
+  const answer = await deploy(context, params, { ...edit, hasImages: true, beforeWrite });
   const direct = edits.map(({ before }) => `${before.name}: variables changed`);
   const waiting = later.map(({ name }) => `${name}: stored for its first deployment`);
   const notes = [...stored.notes, ...direct, ...waiting, ...nextStep(view, project, stored.puts)];
@@ -397,12 +403,4 @@ function escaped(value: string, previous = ''): string {
         : literal(part),
     )
     .join('');
-}
-
-function fileText(services: readonly Service[], secrets: readonly string[] = []): string {
-  return JSON.stringify({
-    apiVersion: 'trellis/v1',
-    services: Object.fromEntries(services.map((one) => [one.name, objectInFile('service', one)])),
-    secrets: Object.fromEntries(secrets.map((name) => [name, {}])),
-  });
 }

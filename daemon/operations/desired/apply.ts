@@ -151,7 +151,10 @@ export const applyOperations: readonly Operation[] = [
   handle(desiredCommands['plan apply'], applyPlan),
 ];
 
-async function diff(context: OperationContext, given: FileParams): Promise<DiffAnswer> {
+async function diff(
+  context: OperationContext,
+  given: Omit<FileParams, 'was'>,
+): Promise<DiffAnswer> {
   const node = nodeOf(context, given);
   const file = await parse(context, node, given);
   const view = node.envView();

@@ -3,6 +3,7 @@ import { applyEdits, type ApplyInputs } from '../../../crdt/file/apply-file.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import type { ApplyResult } from '../../../crdt/file/apply-result.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
+import { treeOf, type FileNode } from '../../../crdt/file/file-tree.ts';
 import type { SentFile } from '../../../crdt/file/from-files.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
 import { firstLevel, knownLevel } from '../../../crdt/levels.ts';
@@ -20,6 +21,7 @@ import {
   formatProblems,
   ownPortsOf,
   sshHostsOf,
+  type GivenFile,
 } from './port-conflicts.ts';
 import { firstRole, type FirstRole } from '../hosts/first-role.ts';
 import { keepVersions } from '../images/fetch-images.ts';
@@ -35,28 +37,32 @@ import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { tryDocument } from '../edit-document.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { objectKinds, specsIn } from '../../../crdt/kinds/kinds.ts';
+import {
+  listedIn,
+  objectKinds,
+  sectionInFile,
+  specsIn,
+  type ObjectLists,
+} from '../../../crdt/kinds/kinds.ts';
+import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { projectOf, isComposeProject } from '../../../crdt/projects/project.ts';
 import { forbidden } from '../environments/access.ts';
 
 const sourceDefault = 'file';
 
-export interface FileParams extends ProjectOrigin {
+/** How a desired state is written, wherever it comes from. */
+export interface WriteParams extends ProjectOrigin {
   readonly env?: string | undefined;
-  readonly text: string;
+  /** What errors call the desired state. */
   readonly fileName: string;
+  /** The text that it was read from, if any, in which errors name a line. */
+  readonly text?: string | undefined;
   readonly source?: string | undefined;
-  /**
-   * The file's text before a user edited it by hand. If set, only the user's changes are written, and `prune` is
-   * ignored. `source` counts only if it is a Compose project, which then gets the added objects.
-   */
-  readonly was?: string | undefined;
-  readonly sent?: readonly SentFile[] | undefined;
   /** The configuration values to set in this environment, by name. If omitted, required values are not checked for. */
   readonly set?: Readonly<Record<string, string>> | undefined;
   /** The values of secrets in base64, by name. */
   readonly secrets?: Readonly<Record<string, string>> | undefined;
-  /** Additional fields to write in the same configuration change, supplied by a command that generated the file's text. */
+  /** Additional fields to write in the same configuration change, supplied by a command. */
   readonly extraPuts?: readonly LeafPut[];
   /** The variables of a Compose project that are from an `env_file`, as 'SERVICE NAME PATH'. */
   readonly fromEnvFiles?: readonly string[] | undefined;
@@ -70,13 +76,35 @@ export interface FileParams extends ProjectOrigin {
   readonly empty?: boolean | undefined;
 }
 
+export interface FileParams extends WriteParams {
+  readonly text: string;
+  /** The file's text before a user edited it by hand; see `Wanted.was`. */
+  readonly was?: string | undefined;
+  readonly sent?: readonly SentFile[] | undefined;
+}
+
+export interface Wanted {
+  readonly file: DesiredFile;
+  /**
+   * The objects before they were edited. If set, only the differences are written, and `prune` is ignored. `source` counts
+   * only if it is a Compose project, which then gets the added objects.
+   */
+  readonly was?: DesiredFile | undefined;
+}
+
+/** The text of a file, or the tree of objects that a command has made. */
+interface Unread extends Pick<FileParams, 'fileName' | 'set' | 'sent'> {
+  readonly text: string | FileNode;
+  readonly was?: string | FileNode | undefined;
+}
+
 /**
  * Computes the edit that makes the desired state match the file, and validates it against the existing objects. Throws
  * FILE_INVALID, STALE or EDIT_TOO_LARGE.
  */
 export function compare(
   context: OperationContext,
-  given: FileParams,
+  given: WriteParams,
   file: DesiredFile,
   was?: DesiredFile,
 ): { result: ApplyResult; role: FirstRole | null } {
@@ -104,7 +132,8 @@ export function compare(
   const stale = compared.stale.map((one) =>
     context.isViewer === true ? { ...one, current: hideInLeaf(one.pointer, one.current) } : one,
   );
-  if (stale.length > 0) throw staleError(given, stale, view.storage.has(source));
+  if (stale.length > 0)
+    throw staleError({ ...given, isEdit: was !== undefined }, stale, view.storage.has(source));
   const role = firstRole(node, given.firstRole, newId);
   const own = [...setPuts(node, compared.edit.puts, given.set), ...settled.puts];
   const wanted = [...(role?.puts ?? []), ...compared.edit.puts, ...own, ...(given.extraPuts ?? [])];
@@ -123,9 +152,10 @@ export function compare(
   if (tooLow !== null) throw tooLow;
   // Even a preview would tell a limited operator about the paths and objects that the file names.
   if (context.scope !== undefined) tryDocument(context, result.edit);
-  refuseManyPorts(given, changed.after);
+  const origins = { ...given, services: file.services };
+  refuseManyPorts(origins, changed.after);
   refuseSharedFiles(appliedTo(node, file, result), given.fileName);
-  refuseNewProblems(node, given, result);
+  refuseNewProblems(node, origins, result);
   const reason = newFileErrors(node, changed.after);
   if (reason !== '') throw new ClusterError('FILE_INVALID', { file: given.fileName, reason });
   return { result, role };
@@ -166,26 +196,42 @@ export function sourcesOf(
   return { source, former: { name, together: node.createdTogether(envDoc(node), name) } };
 }
 
-export async function parseOriginalText(
+/** Validates the objects that a command has changed from `before` to `after`, by the rules for a file. */
+export function editOfObjects(
   context: OperationContext,
-  node: NodeApi,
-  { was }: Pick<FileParams, 'was'>,
-): Promise<DesiredFile | undefined> {
-  if (was === undefined) return undefined;
-  const file = await parse(context, node, { text: was, fileName: 'was' });
+  fileName: string,
+  before: Partial<ObjectLists>,
+  after: Partial<ObjectLists>,
+): Promise<Wanted> {
+  return readWanted(context, { fileName, text: objectTree(after), was: objectTree(before) });
+}
+
+export function objectTree(lists: Partial<ObjectLists>): FileNode {
+  const sections = objectKinds.map((kind) => [
+    sectionInFile(kind),
+    Object.fromEntries(listedIn(lists, kind).map((one) => [one.name, objectInFile(kind, one)])),
+  ]);
+  return treeOf({ apiVersion: 'trellis/v1', ...Object.fromEntries(sections) });
+}
+
+export async function readWanted(context: OperationContext, given: Unread): Promise<Wanted> {
+  const node = nodeOf(context);
+  const file = await parse(context, node, given);
+  if (given.was === undefined) return { file };
+  const was = await parse(context, node, { text: given.was, fileName: 'was' });
   // The comparison would report the current values of another project's object.
   for (const kind of objectKinds)
-    for (const { name } of specsIn(file, kind))
+    for (const { name } of specsIn(was, kind))
       if (context.scope?.owns(kind, name) === false)
         throw forbidden(context, `access ${kind} ${name}`);
-  return file;
+  return { file, was };
 }
 
 /** Parses a desired state file. Throws FILE_INVALID, NOT_SUPPORTED or EDIT_TOO_LARGE. */
 export async function parse(
   context: OperationContext,
   node: NodeApi,
-  given: Pick<FileParams, 'text' | 'fileName' | 'set' | 'sent' | 'was'>,
+  given: Unread,
 ): Promise<DesiredFile> {
   const { text, fileName, set, sent, was } = given;
   const existing = { ...node.envView(), set, sent };
@@ -208,7 +254,7 @@ export async function parse(
 }
 
 /** Rejects the entire file if its fields, although valid on their own, conflict with the existing state. */
-function refuseNewProblems(node: NodeApi, given: FileParams, result: ApplyResult): void {
+function refuseNewProblems(node: NodeApi, given: GivenFile, result: ApplyResult): void {
   const { edit, summary } = result;
   const views = { before: node.envView(), after: viewAfter(node, edit.puts) };
   const fresh = newProblems(node, edit.puts);

@@ -37,7 +37,7 @@ export function fileError(fileName: string, errors: readonly FileError[]): Clust
 }
 
 export function staleError(
-  given: { readonly fileName: string; readonly was?: string | undefined },
+  given: { readonly fileName: string; readonly isEdit: boolean },
   stale: readonly StaleField[],
   isCompose: boolean,
 ): ClusterError {
@@ -45,7 +45,6 @@ export function staleError(
     path: pathOf(object, name, pointer),
     current,
   }));
-  const isByHand = given.was !== undefined;
   const written = stale.filter(({ pointer }) => !isCompose || !isDerivedField(pointer));
   const shown = written.length > 0 ? written : stale;
   const named = shown.slice(0, 5).map(({ object, name, pointer, current }) => {
@@ -66,8 +65,8 @@ export function staleError(
       : `trellis history ${gone.path.replace(/\/deleted$/, '')} --values`;
   return new ClusterError('STALE', {
     what: named.join(', ') + more,
-    since: isByHand ? 'you read it' : `${given.fileName} was last applied`,
-    look: isByHand ? 'trellis export' : look,
+    since: given.isEdit ? 'you read it' : `${given.fileName} was last applied`,
+    look: given.isEdit ? 'trellis export' : look,
     override: '--overwrite',
     fields,
   });

@@ -21,7 +21,7 @@ let reading = 0;
 
 /** Parses a desired state file. Rejects with BUSY, FILE_INVALID or the abort reason of `signal`. */
 export async function readDesiredFile(given: Reading, signal: AbortSignal): Promise<ReadResult> {
-  if (given.text.length <= smallMax) return readHere(given);
+  if (typeof given.text !== 'string' || given.text.length <= smallMax) return readHere(given);
   if (reading >= readingMax)
     throw new ClusterError('BUSY', { max: readingMax, what: 'reads of large files' });
   reading++;
@@ -63,7 +63,7 @@ async function readInWorker(given: Reading, signal: AbortSignal): Promise<ReadRe
 function workerInput(given: Reading): Reading {
   // If the file may define sites (load balancer entries), pass everything, because their defaults come from services,
   // images and settings.
-  if (given.text.includes('sites')) return given;
+  if (typeof given.text !== 'string' || given.text.includes('sites')) return given;
   const services = new Map(
     [...given.existing.services].map(([name, service]) => {
       const { dependsOn, waitFor, networkMode, pidMode, ipcMode } = service;

@@ -7,7 +7,7 @@ import {
   type DesiredFile,
   type ExistingServices,
 } from '../../../crdt/file/desired-file.ts';
-import type { FileError } from '../../../crdt/file/file-tree.ts';
+import type { FileError, FileNode } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { ClusterError } from '../../base/errors.ts';
 import { namesIn } from '../../plan/files/liquid.ts';
@@ -34,7 +34,7 @@ const namedMax = 5;
 
 /** The parser's input. It must be plain data, because it is copied to the worker thread. */
 export interface Reading {
-  readonly text: string;
+  readonly text: string | FileNode;
   readonly fileName: string;
   /** The environment's existing services and storage, which the file may refer to. */
   readonly existing: Omit<ExistingServices, 'portOwner' | 'isTimeZone' | 'hasRole' | 'namesIn'>;

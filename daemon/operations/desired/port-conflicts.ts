@@ -38,8 +38,10 @@ interface Views {
   readonly after: EnvView;
 }
 
-interface GivenFile {
-  readonly text: string;
+export interface GivenFile {
+  /** Omitted if a command has made the services. */
+  readonly text?: string | undefined;
+  readonly services: readonly { readonly name: string }[];
   readonly fileName: string;
 }
 
@@ -182,18 +184,20 @@ function serviceHostLookup(node: NodeApi): (service: Service, hasBegun?: boolean
  * is reported even if its line is not found.
  */
 function refuse(
-  { text, fileName }: GivenFile,
+  { text, services, fileName }: GivenFile,
   taken: readonly (ErrorDetails & { readonly service: string; readonly words: string })[],
   isOfFile = false,
 ): void {
   if (taken.length === 0) return;
   const errors = new FileErrors(fileName);
-  const tree = text.length > searchedMax ? null : parseTree(text, new FileErrors(fileName));
+  const isSearched = text !== undefined && text.length <= searchedMax;
+  const tree = isSearched ? parseTree(text, new FileErrors(fileName)) : null;
   for (const { service, words, ...details } of taken) {
     const path = `services.${service}.ports`;
     const entry = entryOf(nodeAt(tree ?? undefined, 'services'), service);
     const found = entryOf(entry?.value, 'ports') ?? entry;
-    const at = found?.at ?? (isOfFile ? { line: 0, column: 0 } : null);
+    const isOwn = isOfFile || (text === undefined && services.some(({ name }) => name === service));
+    const at = found?.at ?? (isOwn ? { line: 0, column: 0 } : null);
     // Skip a service that is not found in the file's text, because it is defined elsewhere. The caller reports that
     // conflict with a more general message.
     if (at !== null) errors.add(at, path, `${path}: ${words}`, details);

@@ -1,5 +1,5 @@
 /**
- * Implements `apply` and `plan -f`. An apply changes the desired state, creates a plan and commits it. Every check that
+ * Implements `deploy`, and with it `apply` and `plan -f`. A deployment changes the desired state, creates a plan and commits it. Every check that
  * can reject the file runs before the first write.
  */
 import { editMessage } from '../../../crdt/file/edit-message.ts';
@@ -41,7 +41,15 @@ import {
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { changeIsMade, nothingIsChanged, warningMark } from '../../answers/wire.ts';
-import { compare, parse, appliedTo, parseOriginalText, type FileParams } from './compare-file.ts';
+import {
+  compare,
+  parse,
+  appliedTo,
+  readWanted,
+  type FileParams,
+  type Wanted,
+  type WriteParams,
+} from './compare-file.ts';
 import { dataChangesOf } from '../deployments/data-changes.ts';
 import { usersIn } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
@@ -76,7 +84,7 @@ import {
 } from '../../health/plans/proposal.ts';
 import { forkHooks } from '../forks.ts';
 
-interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
+export interface DeployParams extends WriteParams, Omit<Change, 'noPlan'> {
   readonly noPlan?: boolean;
   readonly noPush?: boolean;
   readonly looks?: PullPolicies | undefined;
@@ -88,36 +96,34 @@ interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
   readonly notes?: readonly string[] | undefined;
 }
 
+/** Reads the text of a file, and deploys it. */
 export async function applyDesiredState(
   context: OperationContext,
-  given: ApplyParams,
-  options: Pick<ParsedFile, 'hasImages' | 'beforeWrite'> = {},
+  given: DeployParams & FileParams,
 ): Promise<ApplyAnswer> {
-  const node = nodeOf(context, given);
+  nodeOf(context, given);
   if (!given.dryRun) sessionOf(context, 'apply');
-  const parsed = await parse(context, node, given);
-  const file = given.fork === undefined ? parsed : forkHooks()!.forkable(parsed);
-  const was = await parseOriginalText(context, node, given);
-  return await applyParsed(context, given, { file, was, ...options });
+  const { file, was } = await readWanted(context, given);
+  const forked = given.fork === undefined ? file : forkHooks()!.forkable(file);
+  return await deploy(context, given, { file: forked, was });
 }
 
-interface ParsedFile {
-  readonly file: DesiredFile;
-  readonly was: DesiredFile | undefined;
+interface Deployed extends Wanted {
   /** Set if `extraPuts` has the images, so that none is taken from this host's engine or from a registry. */
   readonly hasImages?: true;
   /** Runs after all validation, and returns the edit to write. */
   readonly beforeWrite?: (edit: Edit) => Edit | Promise<Edit>;
 }
 
-export async function applyParsed(
+/** Checks a desired state, writes it and commits its plan. Every command that deploys objects calls this function. */
+export async function deploy(
   context: OperationContext,
-  given: ApplyParams,
-  { file, was, hasImages, beforeWrite }: ParsedFile,
+  given: DeployParams,
+  { file, was, hasImages, beforeWrite }: Deployed,
 ): Promise<ApplyAnswer> {
   const node = nodeOf(context);
   const before = node.envView();
-  const { params, write, report } = await prepare(context, file, given);
+  const { params, write, report } = await prepare(context, file, { ...given, was });
   const compared = compare(context, params, file, was);
   const { result } = compared;
   await yieldToEventLoop();
@@ -180,7 +186,7 @@ export async function applyParsed(
 /** Adds what the hosts say about a file to its plan. `filterPlan` does the same to a later plan. */
 async function reviewPlan(
   context: OperationContext,
-  given: ApplyParams,
+  given: DeployParams,
   {
     file,
     storage,
@@ -209,7 +215,7 @@ async function reviewPlan(
 
 async function commitPlan(
   context: OperationContext,
-  given: ApplyParams,
+  given: DeployParams,
   {
     file,
     done,
@@ -252,7 +258,7 @@ async function commitPlan(
 /** `write` stores the new secrets, which the fork needs. */
 async function runInFork(
   context: OperationContext,
-  { fork: name = '', source: project = '', branch }: ApplyParams,
+  { fork: name = '', source: project = '', branch }: DeployParams,
   { edit, write }: { readonly edit: Edit; readonly write: () => Promise<unknown> },
   preview: ApplyAnswer,
 ): Promise<ApplyAnswer> {
@@ -272,7 +278,7 @@ async function writeFileEdit(
   }: {
     readonly file: DesiredFile;
     readonly next: PlanInputs | null;
-    readonly beforeWrite: ParsedFile['beforeWrite'];
+    readonly beforeWrite: Deployed['beforeWrite'];
     readonly write: () => Promise<unknown>;
   },
 ): Promise<Pick<ApplyAnswer, 'hash' | 'changed' | 'unused' | 'deployment'>> {
@@ -313,9 +319,9 @@ function historyMessage(
 export async function prepare(
   context: OperationContext,
   file: DesiredFile,
-  given: FileParams & ApplyValues,
+  given: WriteParams & ApplyValues,
 ): Promise<{
-  readonly params: FileParams;
+  readonly params: WriteParams;
   readonly report: Pick<ApplyAnswer, 'secrets' | 'costs'>;
   readonly write: () => Promise<unknown>;
 }> {
@@ -338,7 +344,7 @@ export async function prepare(
 
 export async function planFile(
   context: OperationContext,
-  given: FileParams & Pick<ApplyParams, 'looks'>,
+  given: Omit<FileParams, 'was'> & Pick<DeployParams, 'looks'>,
 ): Promise<PlanAnswer> {
   const node = nodeOf(context, given);
   const file = await parse(context, node, given);
@@ -407,7 +413,7 @@ function refuseUnpushed({ here }: ImagesOfFile): void {
 
 async function waitUntilRunning(
   context: OperationContext,
-  given: ApplyParams,
+  given: DeployParams,
   file: DesiredFile,
   planned: ApplyAnswer,
 ): Promise<ApplyAnswer> {
@@ -464,7 +470,7 @@ function reportWarnings(
 async function waitForReplication(
   context: OperationContext,
   answer: ApplyAnswer,
-  given: Pick<ApplyParams, 'timeoutMs'>,
+  given: Pick<DeployParams, 'timeoutMs'>,
 ): Promise<{ seenBy?: string[] }> {
   if (answer.hash === null) return {};
   return { seenBy: await waitForSpread(context, answer.hash as Hash, given.timeoutMs) };
@@ -511,7 +517,7 @@ function relevantPlanFilter(
   });
 }
 
-function sourceIn({ source }: Pick<ApplyParams, 'source'>): readonly string[] {
+function sourceIn({ source }: Pick<DeployParams, 'source'>): readonly string[] {
   return source === undefined ? [] : [source];
 }
 

@@ -2,14 +2,14 @@
 import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { rolledBackPointer } from '../../../crdt/file/apply-file.ts';
 import { namesIn } from '../../../crdt/file/project-origin.ts';
-import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
-import { isFileLeaf, isProblem, objectInFile } from '../../../crdt/kinds/object.ts';
+import { listsOf, type ObjectLists } from '../../../crdt/kinds/kinds.ts';
+import { isFileLeaf, isProblem } from '../../../crdt/kinds/object.ts';
 import { projectOf } from '../../../crdt/projects/project.ts';
 import { serviceCommands } from '../../commands/core/services.ts';
 import { refuse } from '../../base/errors.ts';
 import { envDoc, type NodeApi } from '../../node-api.ts';
-import { compare, parse, parseOriginalText } from '../desired/compare-file.ts';
-import { applyParsed } from '../desired/run-apply.ts';
+import { compare, editOfObjects } from '../desired/compare-file.ts';
+import { deploy } from '../desired/run-apply.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
@@ -92,10 +92,13 @@ async function rollBack(
     Object.assign(context.editing.deploying.details, { commit }, given.withData && { data });
   const state = restoredState(view, current, version.after, given.keepSecrets);
   const extraPuts = await extraPutsOf(context, project, state);
-  const texts = { text: fileText(state), was: fileText(current) };
-  const params = { ...given, ...texts, fileName, extraPuts, noPush: true };
-  const file = await parse(context, node, params);
-  const was = await parseOriginalText(context, node, params);
+  const params = { ...given, fileName, extraPuts, noPush: true };
+  const { file, was } = await editOfObjects(
+    context,
+    fileName,
+    objectsIn(current),
+    objectsIn(state),
+  );
   const after = viewAfter(node, compare(context, params, file, was).result.edit.puts);
   refuseOrphans(view, after);
   await fetchContents(context, view, after);
@@ -113,7 +116,7 @@ async function rollBack(
     watchMs: undefined,
   };
   const all = { ...params, ...atOnce };
-  const { hash, changed, plan, seenBy, unused } = await applyParsed(context, all, {
+  const { hash, changed, plan, seenBy, unused } = await deploy(context, all, {
     file,
     was,
     hasImages: true,
@@ -141,17 +144,17 @@ async function rollBack(
   };
 }
 
-function fileText(state: ProjectState): string {
-  const sections: Record<string, Record<string, object>> = {};
-  for (const one of state.values()) {
-    const { kind, name } = one;
-    if (!restoredKinds.includes(kind)) continue;
-    const object = contentOf(one);
-    if (isProblem(object))
-      refuse(`that version is invalid: ${object.detail}`, 'choose another version');
-    (sections[sectionInFile(kind)] ??= {})[name] = objectInFile(kind, object);
-  }
-  return JSON.stringify({ apiVersion: 'trellis/v1', ...sections });
+function objectsIn(state: ProjectState): Partial<ObjectLists> {
+  const restored = [...state.values()].filter(({ kind }) => restoredKinds.includes(kind));
+  return listsOf((of) =>
+    restored.flatMap((one) => {
+      if (one.kind !== of) return [];
+      const object = contentOf(one);
+      if (isProblem(object))
+        refuse(`that version is invalid: ${object.detail}`, 'choose another version');
+      return { ...object, name: one.name };
+    }),
+  ) as Partial<ObjectLists>;
 }
 
 /** Names everything in which the result differs from the version. */

@@ -27,8 +27,8 @@ import {
 import { serviceCommands } from '../../commands/core/services.ts';
 import { findHost } from '../find-host.ts';
 import { allAwaitedFiles } from '../../health/services/awaited-files.ts';
-import { objectInFile } from '../../../crdt/kinds/object.ts';
-import { applyDesiredState } from '../desired/run-apply.ts';
+import { editOfObjects } from '../desired/compare-file.ts';
+import { deploy } from '../desired/run-apply.ts';
 import { asPlanned } from '../desired/file-edits.ts';
 import { notFound } from '../../base/only-match.ts';
 import { findProject } from '../projects/find-project.ts';
@@ -119,17 +119,14 @@ export const serviceOperations: readonly Operation[] = [
         (entry): entry is [string, string] => entry[1] !== null,
       );
       const wanted = { ...service, image: image ?? service.image, env: Object.fromEntries(env) };
-      return await applyDesiredState(context, {
-        ...given,
-        fileName: `service ${service.name}`,
-        was: serviceFileText(service),
-        text: serviceFileText(wanted),
-        noPlan: false,
-        noPush: false,
-        pull: false,
-        prune: false,
-        overwrite: false,
-      });
+      const fileName = `service ${service.name}`;
+      const edit = await editOfObjects(
+        context,
+        fileName,
+        { services: [service] },
+        { services: [wanted] },
+      );
+      return await deploy(context, { ...given, fileName }, edit);
     },
   }),
 ];
@@ -179,11 +176,4 @@ function details(world: LeaseWorld, service: Service): ServiceDetails {
     instances: instanceRows(node, { service: service.name, all: true, guarded }),
     ...(change === undefined ? {} : { change }),
   };
-}
-
-function serviceFileText(service: Service): string {
-  return JSON.stringify({
-    apiVersion: 'trellis/v1',
-    services: { [service.name]: objectInFile('service', service) },
-  });
 }

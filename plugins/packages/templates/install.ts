@@ -25,7 +25,7 @@ import { ExtraFiles } from '../../../daemon/compose/extra-files.ts';
 import { readProject, type ComposeClient } from '../../../daemon/compose/read-project.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { parse } from '../../../daemon/operations/desired/compare-file.ts';
-import { applyParsed } from '../../../daemon/operations/desired/run-apply.ts';
+import { deploy } from '../../../daemon/operations/desired/run-apply.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { outsideUses } from '../../../daemon/operations/projects/outside-uses.ts';
@@ -405,11 +405,7 @@ export async function installTemplate(
         ? `update ${project} from ${given.name}`
         : `install ${given.name} as ${project}`,
     });
-    const answer = await applyParsed(
-      context,
-      { ...params, extraPuts },
-      { file, was: undefined, beforeWrite },
-    );
+    const answer = await deploy(context, { ...params, extraPuts }, { file, beforeWrite });
     const withdrawn = template.isIgnored
       ? [`the authors of the catalog have withdrawn ${given.name}`]
       : [];

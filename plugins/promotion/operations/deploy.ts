@@ -20,8 +20,8 @@ import type { Source } from '../sources.ts';
 import { describeFields } from './diff.ts';
 import { MergedFile } from './merged-file.ts';
 import { fetchBlobs, withExamples, obstacleQuestion } from './questions.ts';
-import { applyParsed } from '../../../daemon/operations/desired/run-apply.ts';
-import { parse } from '../../../daemon/operations/desired/compare-file.ts';
+import { deploy as deployObjects } from '../../../daemon/operations/desired/run-apply.ts';
+import { objectTree, parse } from '../../../daemon/operations/desired/compare-file.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import { tryDocument } from '../../../daemon/operations/edit-document.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
@@ -102,14 +102,14 @@ export async function deploy(
   if (questions.length > 0 && given.dryRun) return answer;
   if (questions.length > 0) throw refusal(node.env, questions);
   refuseUnexpected(given, answer);
-  const [text, fileName] = [objects.text(), `the result of ${listed(changes)} in ${node.env}`];
-  await parse(context, node, { text, fileName, set });
+  const fileName = `the result of ${listed(changes)} in ${node.env}`;
+  await parse(context, node, { text: objectTree(objects.objects), fileName, set });
   const images = objects.puts.filter(({ pointer }) => pointer.startsWith('/images/'));
   const imagePuts = await completeImagePuts(context, images);
   const extraPuts = [...objects.puts, ...imagePuts, ...choices.puts, ...review.puts];
-  const { plan, hash, unused } = await applyParsed(
+  const { plan, hash, unused } = await deployObjects(
     context,
-    { ...given, noPush: true, text, fileName, set, secrets, extraPuts },
+    { ...given, noPush: true, fileName, set, secrets, extraPuts },
     {
       ...objects.files(fileName),
       hasImages: true,

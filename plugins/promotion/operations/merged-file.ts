@@ -6,14 +6,14 @@ import { variablesPointer, localVariables } from '../../../crdt/file/project-ori
 import { secretsInTexts, valuesIn } from '../../../crdt/file/templates.ts';
 import { effectiveValue } from '../../../crdt/files/model.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
-import { listsOf, objectsOf, sectionInFile } from '../../../crdt/kinds/kinds.ts';
-import type { ConfigObject, ObjectKind, SpecLists } from '../../../crdt/kinds/kinds.ts';
-import {
-  isProblem,
-  objectFromLeaves,
-  objectInFile,
-  objectToLeaves,
-} from '../../../crdt/kinds/object.ts';
+import { listsOf, objectsOf } from '../../../crdt/kinds/kinds.ts';
+import type {
+  ConfigObject,
+  ObjectKind,
+  ObjectLists,
+  SpecLists,
+} from '../../../crdt/kinds/kinds.ts';
+import { isProblem, objectFromLeaves, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { isLocal, specOf, type Fields } from '../model/fields.ts';
@@ -91,13 +91,10 @@ export class MergedFile {
     return { was: fileOf(this.#before), file: fileOf(this.#after) };
   }
 
-  /** The merged objects as the text of a file, for validation. */
-  text(): string {
-    const sections = [...Map.groupBy(this.#after, ({ kind }) => kind)].map(([kind, all]) => [
-      sectionInFile(kind),
-      Object.fromEntries(all.map(({ object }) => [object.name, objectInFile(kind, object)])),
-    ]);
-    return JSON.stringify({ apiVersion: 'trellis/v1', ...Object.fromEntries(sections) });
+  get objects(): Partial<ObjectLists> {
+    return listsOf((of) =>
+      this.#after.flatMap(({ kind, object }) => (kind === of ? object : [])),
+    ) as Partial<ObjectLists>;
   }
 
   /** Lists the values and secrets of the merged objects, asks for missing ones, and sorts `--set` into the two. */

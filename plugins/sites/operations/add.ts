@@ -5,6 +5,7 @@
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import type { HostView } from '../../../crdt/model.ts';
+import { treeOf } from '../../../crdt/file/file-tree.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { resolveSites, balancersOf, domainsOf, type ResolvedSite } from '../schema/resolve.ts';
 import { ClusterError, asClusterError, refuse } from '../../../daemon/base/errors.ts';
@@ -22,12 +23,8 @@ import { waitForSites } from './wait-for-sites.ts';
 import { definedFields } from '../../../daemon/base/defined.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import { waitAtMost } from '../../../daemon/operations/until.ts';
-import { applyDesiredState } from '../../../daemon/operations/desired/run-apply.ts';
-import {
-  compare,
-  parse,
-  parseOriginalText,
-} from '../../../daemon/operations/desired/compare-file.ts';
+import { deploy } from '../../../daemon/operations/desired/run-apply.ts';
+import { compare, readWanted } from '../../../daemon/operations/desired/compare-file.ts';
 import { wasApplied } from '../../../daemon/operations/projects/project-settings.ts';
 import { firstRoleName } from '../../../daemon/operations/hosts/first-role.ts';
 import { inputsAfter } from '../../../daemon/operations/planning/plan-after.ts';
@@ -53,46 +50,26 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
   if (typed === undefined)
     throw usage("specify the site's domain, for example --domain shop.example.com");
   const name = siteName(typed);
-  const { text, was, service, made, notes } = await generateFile(context, name, given);
-  const file = {
-    text,
-    was,
-    fileName: 'site',
-    prune: false,
-    overwrite: false,
-    firstRole: firstRoleName,
-  };
+  const { file, was, service, made, notes } = await generateFile(context, name, given);
+  const params = { fileName: 'site', firstRole: firstRoleName };
   const { dryRun, seenPlan, timeoutMs } = given;
   try {
-    const wanted = await parse(context, node, file);
-    const original = await parseOriginalText(context, node, file);
-    const inputs = inputsAfter(node, compare(context, file, wanted, original).result.edit.puts);
+    const wanted = await readWanted(context, { ...params, text: treeOf(file), was: treeOf(was) });
+    const { edit } = compare(context, params, wanted.file, wanted.was).result;
+    const inputs = inputsAfter(node, edit.puts);
     const one = resolveSites(inputs).find(({ site }) => site.name === name)!;
     const balancers = hostsByName(context, balancersOf(one, inputs.hosts));
     const takeover = one.service === null ? [] : portsToTake(one, one.service, inputs.hosts);
     const extraPuts = one.service === null ? [] : unpublishPuts(one.service, takeover);
-    const flags = { noPlan: false, noPush: false, pull: false, now: false, extraPuts };
-    const shown = await applyDesiredState(context, {
-      ...file,
-      ...flags,
-      dryRun: true,
-      wait: false,
-      timeoutMs,
-    });
+    const options = { ...params, extraPuts, timeoutMs };
+    const shown = await deploy(context, { ...options, dryRun: true, wait: false }, wanted);
     const names = await namesInDns(node, one, balancers);
     const adding = { one, balancers, made, plan: shown.plan, names, takeover };
     const steps = await addSteps(context, adding);
     const wait = given.noWait || takeover.length > 0 ? { wait: false } : { wait: true, watchMs: 0 };
     const done = dryRun
       ? shown
-      : await applyDesiredState(context, {
-          ...file,
-          ...flags,
-          dryRun,
-          seenPlan,
-          timeoutMs,
-          ...wait,
-        });
+      : await deploy(context, { ...options, dryRun, seenPlan, ...wait }, wanted);
     if (!dryRun && !given.noWait && takeover.length > 0)
       await waitForSites(context, [{ name }], timeoutMs, { isPatient: true });
     const isManaged = !dryRun && managesRecords(node);
@@ -107,7 +84,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
       headline: `${name}: ${made === null ? `service ${service}` : `new service ${service}, ${made.portWords}`}`,
       parts: steps,
       names: isManaged ? await namesInDns(node, one, balancers) : names,
-      text,
+      text: stringify(file),
       site: dryRun ? null : await rowAfter(context, name, !given.noWait),
     };
   } catch (error) {
@@ -177,10 +154,9 @@ async function generateFile(context: OperationContext, name: string, given: Give
     );
   const top = { apiVersion: 'trellis/v1' };
   const services = made === null ? {} : { services: { [service]: made.fields } };
-  const text = stringify({ ...top, ...services, sites: { [name]: site } });
   return {
-    text,
-    was: stringify({ ...top, sites: present === undefined ? {} : { [name]: before } }),
+    file: { ...top, ...services, sites: { [name]: site } },
+    was: { ...top, sites: present === undefined ? {} : { [name]: before } },
     service,
     made,
     notes:
