@@ -12,6 +12,7 @@ import { pluginSchemas } from '../plugins/generated/schema.ts';
 import { hostServiceOf, hostServicesLevel } from './containers/host-services.ts';
 import { approvalLevel } from './approval.ts';
 import { memoized } from './memoized.ts';
+import { parseImageKey } from './stored-images.ts';
 
 /** The feature level assumed for a host, document, plan or object that does not specify one. */
 export const firstLevel: number = 1;
@@ -114,6 +115,12 @@ interface FieldLevel {
 const fieldLevels: readonly FieldLevel[] = [
   { of: 'settings', path: ['addresses'], level: serviceAddressLevel },
   { of: 'settings', path: ['exposed'], level: serviceAddressLevel },
+  ...['images', 'exposed', 'pushed'].map((group): FieldLevel => ({
+    of: 'settings',
+    path: [group, '*'],
+    level: boundariesLevel,
+    isFor: (_, [, key = '']) => parseImageKey(key).project !== undefined,
+  })),
   { of: 'settings', path: ['window'], level: 5 },
   { of: 'settings', path: ['approval'], level: approvalLevel },
   { of: 'settings', path: ['approvals'], level: approvalLevel },

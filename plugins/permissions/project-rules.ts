@@ -109,13 +109,24 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
         .map(({ image, imageVersion = image }) => imageVersion);
       const found = answer.found.map((one) => {
         const { image, at, volumes } = one;
-        if (scope.ownsImage(image)) return one;
+        const projects = Object.entries(one.projects ?? {}).filter(([name]) =>
+          scope.projects.includes(name),
+        );
+        if (scope.ownsImage(image))
+          return { ...one, ...(one.projects && { projects: Object.fromEntries(projects) }) };
         return { image, at, ...(volumes && used.includes(image) && { volumes }) };
       });
       return { ...answer, found };
     },
   },
-  'image/ls': { filter: ({ scope }, all) => all.filter((one) => scope.ownsImage(one.reference)) },
+  'image/ls': {
+    filter: ({ scope }, all) =>
+      all.flatMap(({ projects: users = [], ...one }) => {
+        const projects = users.filter((name) => scope.projects.includes(name));
+        const isOthers = projects.length === 0 && users.length > 0;
+        return scope.ownsImage(one.reference) && !isOthers ? { ...one, projects } : [];
+      }),
+  },
   'image/push': { check: (limits, { image }) => limits.image(image), plans: true },
   'image/store': open,
   'image/fetch': step,

@@ -1,7 +1,7 @@
 /** Formats the output of `ps` and of the `service`, `project`, `image` and `volume` commands. */
 import type { EditAnswer } from '../../answers/edit.ts';
 import type { ChangeAnswer } from '../../answers/rollout.ts';
-import type { ImageRow, VolumeRow } from '../../answers/image.ts';
+import type { ImageRow, ListedImage, VolumeRow } from '../../answers/image.ts';
 import type { InstanceRow, ServiceDetails, ServiceRow } from '../../answers/service.ts';
 import type { ProjectRow, ProjectDetails } from '../../answers/project.ts';
 import { formatElapsed, pairs, size, formatState, formatTable, listView } from '../layout.ts';
@@ -113,11 +113,12 @@ export function imagePush(data: ImageRow & { changed: number }): string {
   );
 }
 
-export const imageLs = listView<ImageRow>('no images are stored in the cluster', (row) => ({
+export const imageLs = listView<ListedImage>('no images are stored in the cluster', (row) => ({
   IMAGE: row.reference,
   ID: row.imageId.replace('sha256:', '').slice(0, 12),
   SIZE: size(row.sizeBytes),
   MANIFEST: row.manifest.slice(0, 12),
+  PROJECTS: row.projects?.join(', ') || '-',
 }));
 
 export const volumeLs = listView<VolumeRow>('no volumes', (row, style) => ({

@@ -20,6 +20,7 @@ import { boundWorkOn } from '../../health/state/host-bound-services.ts';
 import { isInternal, isPick, removedSince } from './history-changes.ts';
 import { isProgress } from '../../../crdt/deployment-records.ts';
 import { revertible } from './revertible.ts';
+import { parseImageKey } from '../../../crdt/stored-images.ts';
 
 /** A change to one field, together with the history entry that it belongs to. */
 export interface OwnChange extends PastChange {
@@ -108,7 +109,9 @@ function settingKeptReason(node: NodeApi, { pointer, value, before }: OwnChange)
   if (postponesIsolation(pointer, value))
     return 'can only be changed with `trellis project isolate`';
   const isUnused = (): boolean =>
-    [...node.envView().services.values()].every(({ image }) => image !== name);
+    [...node.envView().services.values()].every(
+      ({ image }) => image !== parseImageKey(name).reference,
+    );
   if (group === 'images' && value === null && isUnused())
     return 'is not restored, because its layers may have been deleted; push it again with `trellis image push`';
   if (group === 'numbers' && [...node.envView().numbers.values()].includes(before as number))

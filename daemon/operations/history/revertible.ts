@@ -12,6 +12,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { ChangeBy } from '../../node-api.ts';
 import { serviceReferencesOf } from '../../../crdt/file/templates.ts';
+import { imagePointer } from '../../../crdt/stored-images.ts';
 
 type Workloads = Pick<EnvView, 'services' | 'storage' | 'roles'>;
 
@@ -122,11 +123,11 @@ function keepNeeded(
       if (other !== undefined && toRemove.delete(other.id)) staying.push(other);
     }
   }
-  for (const { name, image, follows, ports } of staying) {
+  for (const { name, image: reference, source, follows, ports } of staying) {
     const followed = follows === undefined ? undefined : storage.get(follows);
     if (followed !== undefined) toRemove.delete(followed.id);
-    needed.add(pointerOf('images', image));
-    needed.add(pointerOf('exposed', image));
+    for (const tag of [{ reference }, { reference, project: source }])
+      needed.add(imagePointer(tag)).add(imagePointer(tag, 'exposed'));
     needed.add(pointerOf('addresses', name));
     for (const port of ports) needed.add(pointerOf('numbers', name, port.name));
   }

@@ -11,9 +11,9 @@ import { leaseNameOfService } from '../leases/leases.ts';
 import { isRoutable } from './render-settings.ts';
 
 import type { LiveInstance, RenderInput } from './render-input.ts';
-import { imageOf } from '../rollout/rollout-records.ts';
 import { aliasOf } from '../../../crdt/addresses/tunnel-address.ts';
 import type { ServiceRoute, RoutePort, FixedPort } from '../../../plugins/routes-api.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 /**
  * Routes traffic to healthy instances, or to all running ones if none is healthy. Hosts that have stopped responding

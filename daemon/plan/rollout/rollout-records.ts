@@ -197,5 +197,3 @@ export function rolloutOf(
 ): ServiceChange | undefined {
   return changes?.find(({ service }) => service === id);
 }
-
-export { imageOf };

@@ -14,6 +14,7 @@ import {
   editSettings,
   settingItems,
 } from '../../../daemon/operations/environments/edit-settings.ts';
+import { imageOf } from '../../../crdt/stored-images.ts';
 
 type Key = (typeof outgoingKeys)[number];
 
@@ -66,8 +67,9 @@ function consequences(node: NodeApi, deny: readonly string[]): readonly string[]
     ...(lacks('mail') ? ['sending mail'] : []),
   ];
   if (isAll) {
-    const images = [...view.services.values()].filter(isContainer).map(({ image }) => image);
-    const pulled = images.filter((image) => !view.images.has(image));
+    const pulled = [...view.services.values()].flatMap((one) =>
+      isContainer(one) && imageOf(one, view.images) === undefined ? one.image : [],
+    );
     const channels = [...view.channels.values()].filter(({ type }) => type !== 'mail');
     const checks = [...view.checks.values()].filter(
       ({ url, enabled }) => url !== undefined && enabled !== false,
