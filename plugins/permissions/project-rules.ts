@@ -142,6 +142,7 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
   'project/deployment-log': project,
   'project/log-part': { ...project, ...step },
   'project/log-build': project,
+  'project/reserve-host': { ...project, ...step },
   'project/confirm-deployment': project,
   'project/finish-deployment': { ...project, plans: true },
   'storage/measure': { ...named('storage', 'name'), ...step },
