@@ -69,6 +69,8 @@ export interface LiveService extends ServiceRow {
   readonly exclusive: boolean;
   /** The Compose project or file that defines the service. */
   readonly source: string;
+  /** Set if `source` is a Compose project. Omitted by older releases. */
+  readonly isCompose?: true;
   readonly ports: readonly {
     readonly name: string;
     readonly container: number;

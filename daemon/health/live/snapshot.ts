@@ -26,6 +26,7 @@ import type {
   Topic,
 } from '../../answers/live.ts';
 import { isBefore } from '../../../crdt/environments.ts';
+import { isComposeProject } from '../../../crdt/projects/project.ts';
 
 const eventsMax = 200;
 const marksMax = 200;
@@ -132,6 +133,7 @@ function serviceOf(
     }),
     exclusive: service !== undefined && isExclusive(node, service),
     source: service?.source ?? '',
+    ...(service && isComposeProject(node.envView(), service.source) && { isCompose: true }),
     ports: (service?.ports ?? []).map(({ name, container, host }) => ({
       name,
       container,

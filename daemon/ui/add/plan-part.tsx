@@ -31,7 +31,6 @@ import { submitting } from '../parts/forms.tsx';
 import { Button } from '../parts/buttons.tsx';
 import { useLifetime } from '../data/requests.ts';
 import { Table } from '../parts/page.tsx';
-import { composeProjectOf } from '../services/list-order.ts';
 import { addSite, type SiteChoice } from './project-fields.tsx';
 
 const changesShown = 200;
@@ -250,16 +249,15 @@ function notesOf(answer: ApplyAnswer): readonly string[] {
  * Navigates to the project, or to the log of the only service of another file. `source` identifies the applied
  * file. It is '' or `command` if the services do not belong to a project.
  */
-export function openAppliedServices({ changes, plan }: ApplyAnswer, source: string): void {
+export function openAppliedServices({ changes, plan, outline }: ApplyAnswer, source: string): void {
   const named = [
     ...changes.flatMap(({ path }) => /^services\/([^/]+)\//.exec(path)?.[1] ?? []),
     ...(plan?.steps ?? []).flatMap(({ object, service }) => (object === 'storage' ? [] : service)),
   ];
   const services = [...new Set(named)];
   const [only] = services;
-  if (services.some((name) => composeProjectOf({ name, source }) !== null))
-    go(at(['projects', source]));
-  else if (only === undefined) go(at(['services']));
+  if (only === undefined) go(at(['services']));
+  else if (outline?.project === source) go(at(['projects', source]));
   else if (services.length === 1 || source === '' || source === 'command')
     go(at(['services', only], { to: 'log' }));
   else go(at(['projects', source]));

@@ -4,7 +4,7 @@ import { Address, ProjectBadge, summaryOf, useSites, type Summary } from './summ
 import { ProjectOverview } from './overview.tsx';
 import type { ProjectTab, Loader, ProjectProps } from '../plugin-page.ts';
 import { lazy } from '../parts/lazy.tsx';
-import { composeProjectOf, projectName } from '../services/list-order.ts';
+import { projectName } from '../services/list-order.ts';
 import { hasPermission, missingPermission, ownProjects } from '../data/permissions.ts';
 import { route, at } from '../route.ts';
 import { Empty } from '../parts/page.tsx';
@@ -61,7 +61,7 @@ export function ProjectPage({ project }: ProjectProps) {
   const isDeployed = summary.services.length > 0;
   const isKnown = isDeployed || summary.row !== undefined;
   const mayEdit =
-    summary.services.some((one) => composeProjectOf(one) !== null) &&
+    summary.services.some(({ isCompose }) => isCompose) &&
     missingPermission('operator') === undefined;
   const tabs = Object.entries(titles).filter(([id]) =>
     isDeployed ? id !== 'edit' || mayEdit : withoutServices.includes(id),

@@ -38,18 +38,17 @@ export function projectOf({ source }: Pick<LiveService, 'source'>): string {
   return source === 'command' ? '' : source;
 }
 
-/**
- * Returns a service's Compose project, or null if it was not created from a Compose file. The names of Compose services
- * start with the project name.
- */
-export function composeProjectOf(service: Pick<LiveService, 'name' | 'source'>): string | null {
-  const { name, source } = service;
-  return /^[a-z0-9-]+$/.test(source) && name.startsWith(`${source}-`) ? source : null;
+/** Returns a service's Compose project, or null if it was not created from a Compose file. */
+export function composeProjectOf({
+  source,
+  isCompose,
+}: Pick<LiveService, 'source' | 'isCompose'>): string | null {
+  return isCompose ? source : null;
 }
 
 /** Whether to offer scaling. For a Compose service, the preview explains if it cannot leave its project's host. */
-export function mayScale(service: Pick<LiveService, 'name' | 'source' | 'exclusive'>): boolean {
-  return !service.exclusive || composeProjectOf(service) !== null;
+export function mayScale(service: Pick<LiveService, 'isCompose' | 'exclusive'>): boolean {
+  return !service.exclusive || service.isCompose === true;
 }
 
 /** Returns the display name of a project, such as 'site.yaml' for a file path. */
