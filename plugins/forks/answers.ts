@@ -18,6 +18,8 @@ export interface ForkAnswer {
   readonly fork: ForkRow | null;
   /** What a dry run would do, or what `--rm` has done. */
   readonly plan?: readonly string[];
+  /** What a new fork lacks or cannot reach, compared with production. */
+  readonly warnings?: readonly string[];
 }
 
 /** The answer of the host that runs a fork. */

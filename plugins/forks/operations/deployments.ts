@@ -87,6 +87,7 @@ export async function start(
     : ({ purpose: 'manual' } as const);
   const answer = await launch(context, hosts, { project, name, hash, puts: putsOf(edit), ...use });
   if (answer.fork === null) refuse('the file has no service that a fork can run', 'correct it');
+  for (const note of answer.notes) context.progress(warningMark + note);
   if (answer.error !== undefined)
     failWith(
       context,

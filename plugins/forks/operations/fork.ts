@@ -106,7 +106,7 @@ async function fork(context: OperationContext, given: Given): Promise<ForkAnswer
   const isListed = (): boolean =>
     liveForks(node).some((one) => one.name === name && (given.noWait || one.state === 'running'));
   await untilKnown(context, isListed);
-  return { fork: row };
+  return { fork: row, ...(notes.length > 0 && { warnings: notes }) };
 }
 
 function hostsFor(context: OperationContext, storage: Storage, given: Given): readonly HostView[] {

@@ -124,6 +124,19 @@ export function omissions(services: readonly Service[]): readonly string[] {
   });
 }
 
+/** Says which other projects these services use in production. A fork reaches only its own services. */
+export function unreachableProjects(
+  inputs: PlanInputs,
+  project: string,
+  services: readonly Service[],
+): readonly string[] {
+  return projectOf(inputs, project).uses.flatMap((used) => {
+    const user = projectOf(inputs, used).users.find((one) => one.project === project)!;
+    const names = user.services.filter((name) => services.some((one) => one.name === name));
+    return names.length === 0 ? [] : `in a fork, ${listed(names)} cannot reach project ${used}`;
+  });
+}
+
 /** Renders the services as production would on this host, so that a job has the same `work`. */
 export function renderServices(
   node: NodeApi,

@@ -29,7 +29,13 @@ import { forkRow } from '../rows.ts';
 import { copyName } from '../service.ts';
 import type { Fork, Forks } from './forks.ts';
 import { outcomeOf } from './outcome.ts';
-import { forkInstances, omissions, renderServices, selectServices } from './render.ts';
+import {
+  forkInstances,
+  omissions,
+  renderServices,
+  selectServices,
+  unreachableProjects,
+} from './render.ts';
 import { cgroupOf, declaredMemory, diskShortage, memoryShortage } from './resources.ts';
 import { identityOf } from './sandbox.ts';
 
@@ -57,6 +63,8 @@ interface Planned {
   readonly services: readonly Service[];
   readonly rendered: readonly DesiredInstance[];
   readonly changed: readonly string[];
+  /** A sentence for each other project that the services use. */
+  readonly unreachable: readonly string[];
 }
 
 /** Another host may not have this problem. */
@@ -66,7 +74,8 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
   const { info, dryRun = false } = request;
   const { node } = forks.context.member;
   const planned = plan(forks, request);
-  const [notes, { name: host }] = [omissions(planned.services), selfHost(node)];
+  const notes = [...omissions(planned.services), ...planned.unreachable];
+  const host = selfHost(node).name;
   if (planned.services.length === 0) return { fork: null, output: [], notes };
   const earlier = forks.all.find(
     ({ record, ended }) => record.name === info.name && !ended.signal.aborted,
@@ -116,7 +125,10 @@ export async function startFork(forks: Forks, request: StartRequest): Promise<Ho
         });
     isKept ||= !isTrial && outcome.error === undefined;
     const services = wanted.map(({ service }) => copyName(fresh, service));
-    return { fork: { ...forkRow(node, forks.report(fork), host), services }, ...outcome, notes };
+    const row = { ...forkRow(node, forks.report(fork), host), services };
+    // A notification or a deployment's record has only the error, and this may be its cause.
+    const error = outcome.error && [outcome.error, ...planned.unreachable].join('; ');
+    return { fork: row, ...outcome, ...(error && { error }), notes };
   } catch (error) {
     request.signal.throwIfAborted();
     return { fork: null, obstacle: obstacleIn(error, fork), output: [], notes };
@@ -175,7 +187,14 @@ function plan({ context }: Forks, { info, puts = [], only }: StartRequest): Plan
       `${info.source} has no service ${unknown} that a fork can run`,
       `see \`trellis project show ${info.source}\``,
     );
-  return { storage, services, changed, rendered: renderServices(node, inputs, services) };
+  const unreachable = unreachableProjects(inputs, info.source, services);
+  return {
+    storage,
+    services,
+    changed,
+    unreachable,
+    rendered: renderServices(node, inputs, services),
+  };
 }
 
 function obstacleOf(

@@ -78,8 +78,13 @@ function ForkDialog({ project }: { readonly project: string }) {
   const [at, fromBackup] = [useSignal(''), useSignal(false)];
   const start = async (): Promise<void> => {
     const data = fromBackup.value ? { backup: 'latest' } : { at: optionalText(at) };
-    const { fork } = await callApi('project/fork', { project, ...data, noWait: true });
-    actionNotice.value = { text: `Created fork ${fork?.name} with ${fork?.data}`, hash: null };
+    const { fork, warnings = [] } = await callApi('project/fork', {
+      project,
+      ...data,
+      noWait: true,
+    });
+    const text = [`Created fork ${fork?.name} with ${fork?.data}`, ...warnings].join('; ');
+    actionNotice.value = { text, hash: null };
   };
   return (
     <RequestForm title={`Fork ${project}`} word="Fork" busyWord="Copying…" onSubmit={start}>
