@@ -13,6 +13,8 @@ import { restoreAdvice } from '../../answers/deployment.ts';
 
 /** A service is unstable if it begins to crash within this time after its deployment. */
 const watchedMs = 600_000;
+/** The time that a service of another project may take to accept connections after its start. */
+const startupMs = 60_000;
 
 const cacheOf = memoized((_view: EnvView) => new Map<string, readonly Deployment[]>());
 /** The IDs of the deployments that this host has seen to be unstable. */
@@ -98,7 +100,8 @@ export function unstableDeployment(node: NodeApi, project: string, nowMs: number
     const isWatched = nowMs - atMs <= watchedMs;
     if ((result?.state ?? 'deployed') !== 'deployed') continue;
     if (!isWatched && seen.get(project) !== id) continue;
-    const services = crashingSince(node, own, Math.max(atMs, nowMs - watchedMs));
+    const sinceMs = Math.max(atMs, nowMs - watchedMs, usedProjectsReadyMs(node, project));
+    const services = crashingSince(node, own, sinceMs);
     if (services.length > 0) {
       seen.set(project, id);
       return { deployment, services };
@@ -106,6 +109,34 @@ export function unstableDeployment(node: NodeApi, project: string, nowMs: number
     if (!isWatched) seen.delete(project);
   }
   return null;
+}
+
+/**
+ * Returns the time since which the projects that this one uses have been ready, or infinity while one is not. Earlier
+ * crashes say nothing about a deployment of this project.
+ */
+function usedProjectsReadyMs(node: NodeApi, project: string): number {
+  const view = node.envView();
+  const used = projectOf(view, project)
+    .uses.flatMap((name) => projectOf(view, name).services)
+    .filter(({ run, count }) => run === undefined && (count.perRole ?? count.perHost)?.max !== 0);
+  if (used.length === 0) return 0;
+  const ready = onlineInstances(node).filter(
+    ({ state, health, isDone }) =>
+      isDone === true || (state === 'running' && (health === 'none' || health === 'healthy')),
+  );
+  const byService = Map.groupBy(ready, ({ service }) => service);
+  const starts = used.map(({ name }) =>
+    Math.min(...(byService.get(name) ?? []).map(({ sinceMs }) => sinceMs)),
+  );
+  return Math.max(...starts) + startupMs;
+}
+
+function onlineInstances(node: NodeApi): readonly InstanceFact[] {
+  return node
+    .hosts()
+    .filter(isOnline)
+    .flatMap((host) => node.fact(instancesTopic, host.node)?.value.instances ?? []);
 }
 
 function crashingSince(
@@ -122,10 +153,7 @@ function crashingSince(
     services.get(service)?.isEnabled === true &&
     services.get(service)?.run === undefined &&
     (lastEnd?.atMs ?? 0) > sinceMs;
-  const crashing = node
-    .hosts()
-    .filter(isOnline)
-    .flatMap((host) => node.fact(instancesTopic, host.node)?.value.instances ?? [])
+  const crashing = onlineInstances(node)
     .filter(isCrashing)
     .map(({ service }) => service);
   return [...new Set(crashing)].toSorted();
