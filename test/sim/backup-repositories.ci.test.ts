@@ -1,10 +1,8 @@
 /** Tests that a name refers to one backup repository, whichever hosts have it. h1 and h2 have the data, and h3 votes. */
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, test } from 'vitest';
 import { image } from '../explorer/projects.ts';
 import { SimulatorThread } from './machines/thread.ts';
-
-/** A step, with its exit code and a pattern for its output. Other steps must succeed. */
-type Step = string | readonly [step: string, outcome: 'ok' | 'fails', output: RegExp];
+import { expectScript, type Step } from './machines/expect-script.ts';
 
 const files = {
   '/root/pass': 'vk7qa-m2xdw-9hrtz-c4bne',
@@ -20,7 +18,7 @@ const thread = new SimulatorThread();
 afterAll(() => thread[Symbol.asyncDispose]());
 
 async function expectSteps(url: string, own: readonly Step[]): Promise<void> {
-  const all: readonly Step[] = [
+  await expectScript(thread, files, [
     'h1: init --name acme --role main --passphrase-file /root/pass',
     'h1: invite --role main --json',
     'h2: join',
@@ -34,20 +32,7 @@ async function expectSteps(url: string, own: readonly Step[]): Promise<void> {
     'h1: apply -f /root/shop/compose.yaml --no-push --wait',
     'wait: 15s',
     ...own,
-  ];
-  const steps = all.map((one) => (typeof one === 'string' ? ([one, 'ok', /^/] as const) : one));
-  const outputs = await thread.runScript({
-    hosts: ['h1', 'h2', 'h3'],
-    files,
-    steps: steps.map(([step]) => step),
-    timing: { timerStepMs: 500, startSpacingMs: 0 },
-  });
-  for (const [index, [step, outcome, output]] of steps.entries()) {
-    const { code, text } = outputs[index]!;
-    expect
-      .soft([code === 0 ? 'ok' : 'fails', text], `step ${index + 1}, ${step}`)
-      .toEqual([outcome, expect.stringMatching(output)]);
-  }
+  ]);
 }
 
 describe('a repository in a directory of one host', { timeout: 120_000 }, () => {

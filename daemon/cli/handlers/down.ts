@@ -77,13 +77,12 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
   if (run.params['dryRun'] === true) return printAnswer(run, dry);
   const rows = await run.client.call('storage/ls', scope);
   const kept = rows.filter(({ name, id }) => id !== '' && pruned.includes(`storage ${name}`));
-  await askForConfirmation(
-    run,
-    pruned.map((object) => {
-      const storage = kept.find(({ name }) => object === `storage ${name}`);
-      return `delete ${object}${storage === undefined ? '' : `; its data is kept in ${storage.driver === 'iscsi' ? 'its pools' : storage.path}`}`;
-    }),
-  );
+  const deletions = pruned.map((object) => {
+    const storage = kept.find(({ name }) => object === `storage ${name}`);
+    return `delete ${object}${storage === undefined ? '' : `; its data is kept in ${storage.driver === 'iscsi' ? 'its pools' : storage.path}`}`;
+  });
+  const warnings = (dry.plan?.warnings ?? []).map((text) => `warning: ${text}`);
+  await askForConfirmation(run, [...deletions, ...warnings]);
   const seen = run.options.isConfirmed ? undefined : dry.plan?.id;
   await applyFile(run, {}, params, seen);
   for (const { name, driver, active, path } of kept)

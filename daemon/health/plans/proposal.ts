@@ -28,6 +28,7 @@ import { runningInstances, runningRevisions, withFirstStarts } from '../state/li
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
 import { pathClashWarnings, roleNameWarnings } from '../../plan/explain/role-rules.ts';
 import { copyWarnings } from '../../plan/replicas/copy-warnings.ts';
+import { cutOffUsers } from '../../plan/explain/project-users.ts';
 
 const planIdChars = 12;
 
@@ -86,8 +87,10 @@ export function propose(
   const { steps } = held;
   const unserved = leftUnserved(node, steps, plan);
   const [{ inputHash }, unplaceable] = [plan, plan.unplaceable.filter(isShown)];
+  const users = cutOffUsers(inputs, previous);
   const warnings = [
     ...withoutHidden(plan.warnings, hidden, inputs),
+    ...users.warnings,
     ...pinWarnings(inputs, previous),
     ...copyWarnings(inputs, previous),
     ...withoutHidden(twoHostWarnings(inputs, plan.placements), hidden, inputs),
@@ -123,7 +126,14 @@ export function propose(
   const { window, isFrozen } = view;
   const own = plannedServices(steps, { before, after: { inputs, plan }, window, isFrozen });
   const nowhere = new Set(plan.unplaceable.map(({ service }) => service));
-  const changing = inputs.services.filter(({ name }) => hidden.has(name) && !nowhere.has(name));
+  const listedNames = new Set(own.services.map(({ name }) => name));
+  // A service that loses its database is not reported as unchanged.
+  const changing = inputs.services.filter(
+    ({ name }) =>
+      (hidden.has(name) || users.services.has(name)) &&
+      !nowhere.has(name) &&
+      !listedNames.has(name),
+  );
   const lines = {
     services: [...own.services, ...objects],
     unchanged: own.unchanged - changing.length,

@@ -9,6 +9,8 @@ import { changeServices, workPuts, type Change } from '../services/service-chang
 import { waitForServices } from '../services/waiting.ts';
 import { restoreAdvice } from '../../answers/deployment.ts';
 import { snapshotOf } from './deployments.ts';
+import { replacedDataWarnings } from '../../plan/explain/project-users.ts';
+import { findStorage } from '../../health/state/replicas.ts';
 
 /** Names the snapshot from before a deployment, and describes its restore. Throws if that is wanted but impossible. */
 export async function previewData(
@@ -32,10 +34,13 @@ export async function previewData(
     );
   const call = callOf('storage/rollback', { name: project, to: snapshot, dryRun: true });
   const { plan = [] } = await context.remote(node.self.host, call);
+  const warnings = replacedDataWarnings(node.envView(), findStorage(node, project));
+  const steps = plan.filter((line) => !warnings.includes(line));
   return {
     snapshot,
     notes: [
-      `all writes since snapshot ${snapshot} are undone: ${plan.join('; ')}; the services then start again`,
+      `all writes since snapshot ${snapshot} are undone: ${steps.join('; ')}; the services then start again`,
+      ...warnings,
     ],
   };
 }

@@ -32,6 +32,8 @@ import { pollUntil } from '../../../daemon/operations/until.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { replacedDataWarnings } from '../../../daemon/plan/explain/project-users.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 
 export async function restore(
   context: OperationContext,
@@ -63,6 +65,7 @@ export async function restore(
   const target = findTarget(node, storage, deployedRepository(node, backup.repository), given.on);
   const { host, movesFrom } = target;
   const answer = { name, host: host.name, path: storage.path, backup, isNew };
+  const warnings = replacedDataWarnings(node.envView(), storage);
   if (given.dryRun) {
     if (movesFrom !== undefined)
       await context.remote(
@@ -70,8 +73,9 @@ export async function restore(
         callOf('lease/switch', { name, to: host.name, dryRun: true }),
       );
     const plan = planOf(node, storage, { ...target, isNew }, backup);
-    return { ...answer, undo: [], discard: null, plan };
+    return { ...answer, undo: [], discard: null, plan: [...plan, ...warnings] };
   }
+  for (const text of warnings) context.progress(warningMark + text);
   if (spec !== null) {
     const puts = creationPuts('storage', storage.id, spec);
     const message = `create storage ${name} for backup ${backup.id}`;

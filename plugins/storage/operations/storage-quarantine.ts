@@ -22,6 +22,8 @@ import { holderOfStorage, hostName } from '../../../daemon/health/state/lease-vi
 import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
 import { findStorage } from '../../../daemon/health/state/replicas.ts';
 import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
+import { replacedDataWarnings } from '../../../daemon/plan/explain/project-users.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 
 type Given = StorageParams<'storage restore'>;
 
@@ -60,13 +62,17 @@ async function runAction(
   const answer = { host: host.name, name: given.name, aside: quarantined.name };
   const isRestore = command === 'restore';
   if (isRestore) assertMayRestore(context, given, node, host);
+  const warnings = isRestore
+    ? replacedDataWarnings(node.envView(), findStorage(node, given.name))
+    : [];
   if (given.dryRun) {
     const copies = otherCopies(node, { host: host.name, aside: quarantined });
     const line = isRestore
       ? `restore ${formatQuarantined(quarantined)} on ${host.name}, and quarantine the current contents of ${quarantined.path}`
       : `permanently delete ${formatQuarantined(quarantined)} from ${host.name}; ${copies ?? 'this data may exist nowhere else'}`;
-    return { ...answer, plan: [line] };
+    return { ...answer, plan: [line, ...warnings] };
   }
+  if (!given.here) for (const text of warnings) context.progress(warningMark + text);
   if (host.id !== node.self.host)
     return await runOn(context, host, callOf(`storage/${command}`, { ...answer, here: true }));
   context.progress(`${isRestore ? 'restoring' : 'deleting'} ${quarantined.name}`);

@@ -31,6 +31,8 @@ import {
   requirePrimary,
   servicesOn,
 } from '../../../daemon/health/state/replicas.ts';
+import { replacedDataWarnings } from '../../../daemon/plan/explain/project-users.ts';
+import { warningMark } from '../../../daemon/answers/wire.ts';
 
 const nextSnapshotWaitMs = 10_000;
 
@@ -169,14 +171,17 @@ async function rollBack(
     );
   const answer = { name, host: primary.name, snapshot };
   const services = servicesOn(node, storage);
+  const warnings = replacedDataWarnings(node.envView(), storage);
   if (given.dryRun) {
     const plan = [
       `replace the data of ${name} on ${primary.name} with ${describe(snapshot)}`,
       'keep the current data as a snapshot',
       ...(services.length === 0 ? [] : [`stop ${listed(services)} during the rollback`]),
+      ...warnings,
     ];
     return { ...answer, plan };
   }
+  if (!given.here) for (const text of warnings) context.progress(warningMark + text);
   if (primary.id !== node.self.host) {
     const params = { name, to: snapshot.id, here: true };
     const done = await runOn(context, primary, callOf('storage/rollback', params));
