@@ -16,8 +16,8 @@ import { hasVersionTag, newerTags, tagOf } from './versions.ts';
 import { runtimeOf } from '../../daemon/operations/images/image.ts';
 import { nearestHost } from '../../daemon/operations/find-host.ts';
 import { reportStep } from '../../daemon/operations/progress.ts';
-import { servicesOfProject } from '../../daemon/operations/services/named-service.ts';
 import { imageOf } from '../../crdt/stored-images.ts';
+import { findProject } from '../../daemon/operations/projects/find-project.ts';
 
 /** How many registries are asked at once for one project, and for how long a call begins new checks. */
 const [registriesMax, callMsMax] = [4, 600_000];
@@ -32,7 +32,7 @@ export async function outdatedImages(
   const view = node.envView();
   const ownRegistries = apiDomains(node.committedPlan()?.inputs);
   const services = (
-    only === undefined ? [...view.services.values()] : servicesOfProject(node, only)
+    only === undefined ? [...view.services.values()] : findProject(node, only).services
   )
     .filter((one) => isContainer(one) && context.scope?.owns('service', one.name) !== false)
     // A built image must not be compared with whatever a registry has under its name.

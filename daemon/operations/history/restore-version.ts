@@ -20,6 +20,7 @@ import { imageKey, imageOf, imagePointer } from '../../../crdt/stored-images.ts'
 import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
 import { copyPuts } from '../images/image-records.ts';
 import type { Service } from '../../../crdt/objects.ts';
+import { ownerOf, projectOf } from '../../../crdt/projects/project.ts';
 
 export const restoredKinds: readonly ObjectKind[] = ['service', 'file', 'value', 'site'];
 const applyAgain = "apply that version's files again, or choose a later version";
@@ -110,7 +111,8 @@ async function imagePuts(
   if (imageOf(user, view.images)?.imageId === imageId) return [];
   const tag = imageTagOf(view, user);
   const isMoved = (one: Service): boolean =>
-    one.source !== project && imageKey(imageTagOf(view, one)) === imageKey(tag);
+    ownerOf(view, one) !== projectOf(view, project) &&
+    imageKey(imageTagOf(view, one)) === imageKey(tag);
   if (view.services.values().some(isMoved))
     refuse(
       `image ${reference} has been replaced since that version, and another project uses it`,

@@ -10,7 +10,6 @@ import { projectOf, type Project } from '../../../crdt/projects/project.ts';
 import { ClusterError, messageParts, refuse } from '../../base/errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { notFound } from '../../base/only-match.ts';
-import { findProject } from '../projects/find-project.ts';
 
 const namedMax = 5;
 
@@ -64,9 +63,4 @@ function unknownService(name: string, all: readonly Service[], project: Project)
 
 export function serviceName(node: NodeApi, service: string): string {
   return `${service}.${node.env}.internal`;
-}
-
-/** Returns a project's services. Throws NOT_FOUND, or AMBIGUOUS if several files match the name. */
-export function servicesOfProject(node: NodeApi, project: string): readonly Service[] {
-  return findProject(node, project).services;
 }

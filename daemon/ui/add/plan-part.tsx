@@ -257,7 +257,7 @@ export function openAppliedServices({ changes, plan, outline }: ApplyAnswer, sou
   const services = [...new Set(named)];
   const [only] = services;
   if (only === undefined) go(at(['services']));
-  else if (outline?.project === source) go(at(['projects', source]));
+  else if (outline !== undefined && source !== '') go(at(['projects', source]));
   else if (services.length === 1 || source === '' || source === 'command')
     go(at(['services', only], { to: 'log' }));
   else go(at(['projects', source]));

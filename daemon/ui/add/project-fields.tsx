@@ -1,13 +1,13 @@
 /** The fields that every source of a new project has: its name, its role and its domain. */
 import type { Signal } from '@preact/signals';
-import { useSites } from '../projects/summary.tsx';
+import { useSites, servicesIn } from '../projects/summary.tsx';
 import { readSiteName } from '../../../crdt/addresses/site-name.ts';
 import { clusterName } from '../../../crdt/compose/project-name.ts';
 import type { ServiceOutline } from '../../answers/project-needs.ts';
 import { notifyFailure } from '../actions/action.ts';
 import { ApiError, callApi } from '../data/api.ts';
 import { draft } from '../data/drafts.ts';
-import { currentRoles, store } from '../data/store.ts';
+import { currentRoles } from '../data/store.ts';
 import { Check, Field, SelectField, Select } from '../parts/forms.tsx';
 import { Card } from '../parts/page.tsx';
 import { databasePorts } from '../services/open-ports.ts';
@@ -15,9 +15,7 @@ import { databasePorts } from '../services/open-ports.ts';
 export function nameFault(name: string): string | undefined {
   if (!/^[a-z0-9]([a-z0-9-]{0,38}[a-z0-9])?$/.test(name))
     return 'Use up to 40 lowercase letters, digits and hyphens';
-  return store.services.all().some(({ source }) => source === name)
-    ? 'A project with this name already exists'
-    : undefined;
+  return servicesIn(name).length > 0 ? 'A project with this name already exists' : undefined;
 }
 
 /** Shown only if there is a choice. */

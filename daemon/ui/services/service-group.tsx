@@ -10,13 +10,14 @@ import { Marks } from '../parts/marks.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
 import { shownCondition, toneOfWork } from '../parts/tone.ts';
 import { at, go } from '../route.ts';
-import { composeProjectOf, projectName, projectSummary, projectOf } from './list-order.ts';
+import { projectName, projectSummary, projectOf } from './list-order.ts';
 import { askToRemoveAll } from './removal.ts';
 import { projectAction } from './service-actions.ts';
 import { causeOf, countsOf } from './status-format.ts';
 import { NameLink } from '../parts/links.tsx';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import { preference } from '../data/browser-storage.ts';
+import { servicesIn } from '../projects/summary.tsx';
 
 /**
  * The maximum number of collapsed projects to remember. The oldest entries are dropped, since their projects may no
@@ -118,7 +119,7 @@ export function ProjectMenu({
 }) {
   const name = projectName(source);
   const not = missingPermission('operator');
-  const isCompose = store.services.all().some((service) => composeProjectOf(service) === source);
+  const isCompose = servicesIn(source).some((service) => service.isCompose);
   const menuEntry = (word: string, command: Parameters<typeof projectAction>[0]): MenuEntry => ({
     word,
     not,
