@@ -5,6 +5,7 @@ import type { Obstacle, Protection } from './protection.ts';
 import type { FormerProject } from './apply.ts';
 import type { ServiceState, WorkState } from './service.ts';
 import type { FilePermissions } from '../../crdt/compose/project-files.ts';
+import type { ProjectUser } from '../../crdt/projects/users.ts';
 import { type DeploymentSummary } from './deployment.ts';
 
 /** The cluster details that a client needs to turn a Compose project of a given name into desired state. */
@@ -127,6 +128,10 @@ export interface ProjectRow {
   readonly protection?: Protection;
   /** The latest deployment. Omitted if none is recorded. */
   readonly deployment?: DeploymentSummary;
+  /** The projects that join one of its networks or depend on one of its services. Omitted if there are none. */
+  readonly users?: readonly ProjectUser[];
+  /** The projects that it uses. Omitted if there are none. */
+  readonly uses?: readonly string[];
 }
 
 export interface ProjectDetails extends ProjectRow {

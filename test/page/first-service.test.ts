@@ -100,3 +100,21 @@ test('edits a project as a Compose file and changes only the edited field', asyn
     withinMs: 5_000,
   });
 });
+
+test('lists the users of a project, and names them before it stops', async () => {
+  const { role } = world.host(0).node.envView().services.get('notes-db')!;
+  const report = { role, image: 'demo/db:1', dependsOn: ['notes-db'] };
+  const text = JSON.stringify({ apiVersion: 'trellis/v1', services: { report } });
+  await world.call('desired/apply', { text, source: 'reports.yaml', noPush: true });
+  const { page, go } = await pageOf(browser, { world, base });
+  await go('projects/notes');
+  await page.getByRole('row', { name: 'reports.yaml Uses this project from report' }).waitFor();
+  await page
+    .getByRole('button', { name: /^Actions/ })
+    .first()
+    .click();
+  await page.getByRole('button', { name: 'Stop all' }).click();
+  await page
+    .getByText(/\(report\) will keep running, but can no longer reach .*notes-db/)
+    .waitFor();
+});

@@ -47,6 +47,8 @@ const [losesData, losesAccess] = [
 test('commands name the users of a project, and what happens to them', { timeout: 120_000 }, () =>
   expectScript(thread, files, [
     ...setup,
+    ['h1: project show shop', 'ok', /used by +crm \(crm-app\)/],
+    ['h1: project show crm', 'ok', /^(?![^]*used by)[^]*uses +shop/],
     'h1: backup run shop',
     'h1: storage snapshot shop early',
     apply('shop/next'),

@@ -9,6 +9,7 @@ import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
 import { isServiceHealthy } from '../../answers/health-classes.ts';
 import { firstOf } from '../../../crdt/listed.ts';
+import { formatUsers } from '../../../crdt/projects/user-names.ts';
 import type { ClusterError, ErrorCode } from '../../base/errors.ts';
 import type { MoveAnswer } from '../../answers/lease.ts';
 import type { Params } from '../client.ts';
@@ -51,6 +52,8 @@ export function projectShow({ obstacles, ...row }: ProjectDetails, { style }: Vi
     ['project', row.name],
     ['services', conditionsText(row.services, style)],
     ['hosts', row.hosts.join(', ')],
+    ...(row.users ? [['used by', formatUsers(row.users)] as const] : []),
+    ...(row.uses ? [['uses', row.uses.join(', ')] as const] : []),
     ['failover', obstacles === null ? 'not checked' : failover],
     ...(row.awaitsIsolation
       ? [['isolation', `not confirmed; run \`trellis project isolate ${row.name}\``] as const]

@@ -73,21 +73,27 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
   const verdicts = new Map(
     protectionOf(world).flatMap((one) => (one.isStandalone ? [] : [[one.project, one]])),
   );
-  return deployedProjects(node.envView()).map(({ name, services: own }): ProjectRow => {
-    const names = own.map((service) => service.name).toSorted(compareText);
-    const others = names.flatMap((service) => running.get(service)?.map(({ host }) => host) ?? []);
-    const holder = holderOfStorage(world, name);
-    const home = holder === null ? [] : [hostName(world, holder.host)];
-    const hosts = new Set([...home, ...others.toSorted(compareText)]);
-    return {
-      name,
-      state: projectState(names.map((service) => rows.get(service)?.state)),
-      hosts: [...hosts],
-      services: names.map((service) => ({
-        name: service,
-        condition: rows.get(service)?.condition ?? 'unknown',
-      })),
-      ...(verdicts.has(name) && { protection: verdicts.get(name)! }),
-    };
-  });
+  return deployedProjects(node.envView()).map(
+    ({ name, services: own, users, uses }): ProjectRow => {
+      const names = own.map((service) => service.name).toSorted(compareText);
+      const others = names.flatMap(
+        (service) => running.get(service)?.map(({ host }) => host) ?? [],
+      );
+      const holder = holderOfStorage(world, name);
+      const home = holder === null ? [] : [hostName(world, holder.host)];
+      const hosts = new Set([...home, ...others.toSorted(compareText)]);
+      return {
+        name,
+        state: projectState(names.map((service) => rows.get(service)?.state)),
+        hosts: [...hosts],
+        services: names.map((service) => ({
+          name: service,
+          condition: rows.get(service)?.condition ?? 'unknown',
+        })),
+        ...(verdicts.has(name) && { protection: verdicts.get(name)! }),
+        ...(users.length > 0 && { users }),
+        ...(uses.length > 0 && { uses }),
+      };
+    },
+  );
 }

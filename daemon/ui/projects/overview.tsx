@@ -13,6 +13,7 @@ import { Placement } from './placement.tsx';
 import type { Summary } from './summary.tsx';
 import { StatusIcon } from '../parts/status.tsx';
 import { Age } from '../parts/age.tsx';
+import { ProjectUsers } from './users.tsx';
 
 interface OverviewProps extends Summary {
   readonly deployments: readonly DeploymentRow[];
@@ -58,6 +59,7 @@ export function ProjectOverview({ row, services, deployments, source, ...summary
           </DataTable>
         </Card>
       )}
+      {row && <ProjectUsers {...row} />}
     </>
   );
 }
