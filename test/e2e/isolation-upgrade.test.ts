@@ -15,7 +15,6 @@ import {
   redis,
   redisImage,
 } from '../testbed/redis-projects.ts';
-import { untilReplicated } from '../testbed/replicas.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
 const soon = { withinMs: 60_000, everyMs: 500 };
@@ -46,7 +45,7 @@ beforeAll(async () => {
   await redisImage(bed.host(0));
   await deploy(cluster, 'shop', { services: { db: { ...redis, ports: ['8099:6379'] } } });
   await deploy(cluster, 'crm', { services: { app: { ...client, command: ['sh', '-c', script] } } });
-  await untilReplicated(cluster, 0);
+  await cluster.waitAsDesired(0);
 }, 600_000);
 
 afterAll(async () => {
