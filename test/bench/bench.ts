@@ -50,6 +50,7 @@ import { gitHistory } from './git-history.ts';
 import { gitBenches } from './git.ts';
 import { adoptBenches } from './adopt.ts';
 import { manyProjectsBenches, hundredProjectsBench } from './many-projects.ts';
+import { isolationBenches } from './isolation.ts';
 import { forkBenches } from './forks.ts';
 
 const families: readonly BenchGroup[] = [
@@ -66,6 +67,7 @@ const families: readonly BenchGroup[] = [
   secretBenches,
   siteFamily,
   firewallFamily,
+  isolationBenches,
   composeFamily,
   storageDatabaseFamily,
   storageThroughputFamily,

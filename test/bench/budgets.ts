@@ -333,6 +333,12 @@ export const budgets: readonly Budget[] = [
     budget: '1 s, no allowed connection lost, no blocked connection let through',
   },
   {
+    id: 'isolation-rps',
+    what: 'requests within a project and through its site, relative to the last release',
+    unit: '%',
+    budget: '95 %',
+  },
+  {
     id: 'ready',
     what: 'daemon startup until its API responds, in a 3-host cluster',
     unit: 'ms',
