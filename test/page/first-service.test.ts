@@ -109,10 +109,7 @@ test('lists the users of a project, and names them before it stops', async () =>
   const { page, go } = await pageOf(browser, { world, base });
   await go('projects/notes');
   await page.getByRole('row', { name: 'reports.yaml Uses this project from report' }).waitFor();
-  await page
-    .getByRole('button', { name: /^Actions/ })
-    .first()
-    .click();
+  await page.getByLabel('Actions for project notes').click();
   await page.getByRole('button', { name: 'Stop all' }).click();
   await page
     .getByText(/\(report\) will keep running, but can no longer reach .*notes-db/)
