@@ -22,6 +22,10 @@ import { nodeOf, type OperationContext } from '../operation.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import { imagePattern } from '../../commands/core/containers.ts';
 import { imageTagOf } from '../../../crdt/projects/image-tags.ts';
+import { ownerOf } from '../../../crdt/projects/project.ts';
+import { boundariesLevel, levelOf } from '../../../crdt/levels.ts';
+import { listed } from '../../../crdt/listed.ts';
+import { warningMark } from '../../answers/wire.ts';
 import { startingVersions, type StartingVersion } from './starting-versions.ts';
 
 /**
@@ -49,6 +53,7 @@ interface PullOptions {
   /** Check the registries again for all tags, except those for which the file sets another pull policy. */
   readonly pull?: boolean;
   readonly overwrite?: boolean;
+  readonly dryRun?: boolean;
 }
 
 export interface ImagesOfFile {
@@ -102,7 +107,7 @@ export async function imagesOf(
   context: OperationContext,
   file: DesiredFile,
   after: EnvView,
-  { looks = {}, pull = false, uploaded = {}, overwrite = false }: PullOptions,
+  { looks = {}, pull = false, uploaded = {}, overwrite = false, dryRun = false }: PullOptions,
 ): Promise<ImagesOfFile> {
   const [node, { runtime }] = [nodeOf(context), context];
   const services = file.services.flatMap(({ name }) => after.services.get(name) ?? []);
@@ -158,6 +163,7 @@ export async function imagesOf(
     isLookedFor = false;
   }
   refuseUnrunnable(context, file.services, platforms);
+  if (dryRun) reportDueImages(context, all, after);
   for (const words of platformWarnings(node, file.services, platforms))
     context.progress(
       context.editing?.commit
@@ -165,6 +171,27 @@ export async function imagesOf(
         : `${words}; run \`trellis apply\` with \`--pull\` to fetch both platforms from the registry`,
     );
   return { ...all, unseen: unseen(), isLookedFor };
+}
+
+/** A dry run does not ask the registries, so its plan cannot show what a newer image would do. */
+function reportDueImages(
+  context: OperationContext,
+  { services, due }: Pick<ImagesOfFile, 'services' | 'due'>,
+  view: EnvView,
+): void {
+  for (const image of referencesOf(due)) {
+    const users = [...view.services.values()].filter((one) => one.image === image);
+    const own = users.filter((one) => services.includes(one)).map(({ name }) => name);
+    context.progress(
+      `${image} would be checked in its registry, and a newer image deployed to ${listed(own)}`,
+    );
+    const others = users.filter((one) => !services.includes(one) && one.imageVersion === undefined);
+    if (others.length === 0 || levelOf(view.needs) >= boundariesLevel) continue;
+    const projects = [...new Set(others.map((one) => ownerOf(view, one).name))];
+    context.progress(
+      `${warningMark}a newer ${image} is also deployed to ${listed(projects, projectsShownMax)}, because projects share a tag below feature level ${boundariesLevel}`,
+    );
+  }
 }
 
 /** An operator who is limited to projects cannot replace the shared version of an image that another project uses. */
@@ -235,7 +262,7 @@ export function unseenOf(
   });
 }
 
-const unseenShownMax = 20;
+const [unseenShownMax, projectsShownMax] = [20, 20];
 const engineUnreachable =
   'the container engine on this host is not responding; skipping the check for local images';
 const builtImageMissing = "the image was built, but this host's container engine does not have it";
