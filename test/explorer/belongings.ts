@@ -1,4 +1,5 @@
 /** Reads what each project has, for the Neighbors check: from the engines, from the client's replies, and from the API. */
+import type { ProjectRow } from '../../daemon/answers/project.ts';
 import type { SecretRow } from '../../plugins/secrets/operations/answers.ts';
 import type { SnapshotsAnswer } from '../../plugins/storage/operations/storage-answers.ts';
 import type { VariableRow } from '../../plugins/variables/commands.ts';
@@ -9,7 +10,9 @@ import type { Run } from './run.ts';
 import { Violation } from './state.ts';
 
 export interface Belongings {
-  /** The running containers, with their hosts and start times. */
+  /** Whether a deployment is in progress, which can replace containers and take a snapshot at any time. */
+  readonly isDeploying: boolean;
+  /** The running containers with their hosts and start times, except replaced ones that are draining. */
   readonly containers: readonly string[];
   readonly hosts: readonly string[];
   /** The images of all containers, including stopped ones. */
@@ -30,6 +33,7 @@ interface Environment {
   readonly containers: readonly (ContainerState & { readonly host: string })[];
   readonly sites: Readonly<Record<string, { readonly service?: string }>>;
   readonly secrets: readonly SecretRow[];
+  readonly projects: readonly ProjectRow[];
 }
 
 export async function observe(
@@ -67,7 +71,7 @@ function isAtRest({ state }: Run, { project }: Client): boolean {
 
 async function readEnvironment(run: Run, env: string): Promise<Environment> {
   const hosts = run.state.usable(env).map(({ name }) => name);
-  const [containers, file, secrets] = await Promise.all([
+  const [containers, file, secrets, projects] = await Promise.all([
     Promise.all(
       hosts.map(async (host) =>
         (await run.cluster.containers(host)).map((one) => ({ ...one, host })),
@@ -75,15 +79,22 @@ async function readEnvironment(run: Run, env: string): Promise<Environment> {
     ),
     ask<Partial<Environment>>(run, hosts[0]!, 'desired/export', { format: 'json' }),
     ask<SecretRow[]>(run, hosts[0]!, 'secret/ls', {}),
+    ask<ProjectRow[]>(run, hosts[0]!, 'project/ls', {}),
   ]);
-  return { hosts, containers: containers.flat(), sites: file?.sites ?? {}, secrets: secrets ?? [] };
+  return {
+    hosts,
+    containers: containers.flat(),
+    sites: file?.sites ?? {},
+    secrets: secrets ?? [],
+    projects: projects ?? [],
+  };
 }
 
 async function readProject(run: Run, client: Client, env: Environment): Promise<Belongings> {
   const { name, features } = client.project;
   const isOwn = (service = ''): boolean => service.startsWith(`${name}-`);
   const containers = env.containers.filter(({ service }) => isOwn(service));
-  const running = containers.filter(({ isRunning }) => isRunning);
+  const running = containers.filter((one) => one.isRunning && !one.name.includes('.old'));
   const isUser = features.includes('uses-shop') && containers.length > 0;
   const used = run.clients.filter(
     (one) => one.isServed && (one === client || (isUser && one.project.name === 'shop')),
@@ -95,6 +106,9 @@ async function readProject(run: Run, client: Client, env: Environment): Promise<
     ),
   ]);
   return {
+    isDeploying: env.projects.some(
+      (one) => one.name === name && one.deployment?.state === 'rolling-out',
+    ),
     containers: running.map(
       ({ service, id, host, startedAt }) =>
         `${service} ${id.slice(0, 12)} on ${host} since ${startedAt}`,

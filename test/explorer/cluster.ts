@@ -37,6 +37,7 @@ export interface Disk {
 
 export interface ContainerState {
   readonly id: string;
+  readonly name: string;
   readonly service: string;
   readonly imageId: string;
   readonly isRunning: boolean;

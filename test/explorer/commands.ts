@@ -183,7 +183,7 @@ const sharingCommands: Group = {
   'site add': {
     weight: 3,
     args: ({ project, pick }) =>
-      `${pick(domain, `${domain}/blog`, `${domain}/${project}-admin`, `other.test --alias ${domain}`)} --service ${project}-web --port 80 --tls off --no-wait`,
+      `${pick(domain, `${domain}/blog`, `${domain}/extra`, `${domain}/extra`, `${domain}/extra --take-from shop`, `other.test --alias ${domain}`)} --service ${project}-web --port 80 --tls off --no-wait`,
   },
   'image update': { weight: 6, before: { kind: 'publish image', edits: [] }, args: ofUpdate },
   'project rollback': {
@@ -203,6 +203,8 @@ const sharingCommands: Group = {
     args: ({ project, pick }) =>
       `${project} ${pick('MODE=one file', 'MODE=two secret', 'STORED=one', 'DB_PASSWORD=explorer')}`,
   },
+  'project isolate': { weight: 1, args: ofProject },
+  'image rm': { weight: 2, args: () => '--unused' },
   'secret put': { weight: 2, args: ofSecret },
   'secret rollback': { weight: 1, args: ofSecret },
   'project fork': { ...forkCommands['project fork']!, weight: 3 },
@@ -268,7 +270,7 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     'project rollback': otherCommands['project rollback']!,
   },
   sharing: sharingCommands,
-  level9: { 'env set': { weight: 1, args: () => 'level 10' } },
+  level9: {},
   adopted: {
     eject: { weight: 1, isOnPrimary: true, args: ({ project }) => `${project} EXPORT` },
     cp: {

@@ -25,11 +25,11 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
   [
     'It configures the network or the operating system, which simulated hosts lack',
     [
-      'site *',
+      'site rm',
+      'site take-over',
       'lb *',
       'cert *',
       'firewall *',
-      'project isolate',
       'address *',
       'account *',
       'host static-ip',
@@ -52,7 +52,6 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'config *',
       'file *',
       'image push',
-      'image rm',
       'conflicts pick',
       'import',
       'promote',

@@ -28,7 +28,7 @@ import {
   type Extra,
   type Setup,
 } from './setup.ts';
-import { deployRebuild, isSharingSeed, sharingSetup } from './sharing-steps.ts';
+import { deployRebuild, isSharingSeed, raiseLevel, sharingSetup } from './sharing-steps.ts';
 import type { HostState, State } from './state.ts';
 import type { HostAction, Step } from './steps.ts';
 import { isGrowthSeed, loseStandby, loseSite, changeCopies } from './growth-steps.ts';
@@ -91,7 +91,7 @@ export class Generator {
     if (isSharingSeed(seed)) {
       this.setup = sharingSetup(seed, random, isSimulated);
       this.#kinds = this.#sharingKinds();
-      this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
+      this.#left = this.#kinds.length + random.index(3);
       this.#ending = [];
       if (seed % 4 !== 0) this.#queue.push({ kind: 'slow down' });
       return;
@@ -215,7 +215,8 @@ export class Generator {
     const commands = [
       (state, project) => deployRebuild(state, project, random),
       ...[own, own, own].map((group) => this.#pick(group)),
-      ...extras.slice(1).map((extra) => this.#pick(this.#commands(extraCommands[extra]))),
+      ...(extras.includes('backups') ? [this.#pick(this.#commands(extraCommands.backups))] : []),
+      ...(extras.includes('level9') ? [raiseLevel] : []),
     ] satisfies Kind[];
     if (extras.includes('backups')) this.#queue.push(commandOn({ name: 'h1' }, 'backup run shop'));
     const faults = [...this.#faults(), ...this.#engineFaults()];

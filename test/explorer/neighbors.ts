@@ -41,7 +41,7 @@ export interface WatchedCommand {
 }
 
 /** These commands must leave every project as it is, even one that they name. */
-const changesNoProject = /^(env set level|project isolate) /;
+const changesNoProject = /^(env set level|project isolate|image rm --unused) /;
 const keepsImages = /^project (stop|start|restart|move) /;
 const stopsProject = /^(down|project stop) /;
 
@@ -97,6 +97,12 @@ export class Neighbors {
     };
   }
 
+  /** Whether a project was read since this time, and found in the middle of a deployment. */
+  isDeploying(name: string, sinceMs: number): boolean {
+    const last = this.#last.get(name);
+    return last !== undefined && last.atMs >= sinceMs && last.had.isDeploying;
+  }
+
   /** Compares the projects that a command may have changed since they were last read. */
   async check(): Promise<void> {
     const due = [...this.#last].filter(([, { atMs }]) => this.#commandsSince(atMs).length > 0);
@@ -142,7 +148,9 @@ export class Neighbors {
     // A stopped project has no containers, so only its start shows that it has been given another image.
     const mayDeploy = this.#commands.filter(({ line }) => !keepsImages.test(line));
     const mustKeepImages =
-      this.#isLeftAlone(name, atMs, mayDeploy) && !(isNamed && atMs < this.#sharesImagesUntilMs);
+      !had.isDeploying &&
+      this.#isLeftAlone(name, atMs, mayDeploy) &&
+      !(isNamed && atMs < this.#sharesImagesUntilMs);
     const changes = [
       ...(isBlamed && !isNamed ? this.#changes(had, has, suspects) : []),
       ...(isBlamed && !isOwnerNamed ? difference('domain', had.domains, has.domains) : []),
@@ -168,10 +176,12 @@ export class Neighbors {
       ...new Set(writes).difference(new Set(has.data.get(database) ?? writes)),
     ]);
     return [
-      ...(isMoved ? [] : difference('container', had.containers, has.containers)),
+      ...(isMoved || had.isDeploying
+        ? []
+        : difference('container', had.containers, has.containers)),
       ...stopped.map((name) => `- database: ${name}`),
       ...(lost.length === 0 ? [] : [`- data: ${lost.join(' ')}`]),
-      ...difference('snapshot', had.snapshots, has.snapshots),
+      ...(had.isDeploying ? [] : difference('snapshot', had.snapshots, has.snapshots)),
       ...difference('secret', had.secrets, has.secrets),
     ];
   }

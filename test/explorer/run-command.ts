@@ -97,7 +97,10 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
 async function runPreviewed(run: Run, host: HostState, line: string): Promise<CommandResult> {
   const { cluster, state, operator } = run;
   const clients = run.clients.filter(({ project }) => state.envOf(project) === host.env);
+  const typedMs = cluster.nowMs();
   const watched = await run.neighbors.begin(line);
+  // A fault can delay an earlier deployment, which then interrupts its project at any time.
+  const atRest = clients.filter(({ project }) => !run.neighbors.isDeploying(project.name, typedMs));
   const { text: preview = null, hasSucceeded = false } =
     (await previewOf(run, host.name, line)) ?? {};
   if (hasSucceeded) watched.previewed(preview!);
@@ -105,7 +108,7 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
   const restore = await planRestore(run, host.name, line);
   const startMs = cluster.nowMs();
   const settledUntilMs = run.unsettledUntilMs;
-  const steady = clients.filter(({ isServed }) => isServed && startMs >= settledUntilMs);
+  const steady = atRest.filter(({ isServed }) => isServed && startMs >= settledUntilMs);
   // The dry run of a command for one project names its users, whose own data must stay.
   const typed = clients.filter(({ project }) => isTypedIn(line, project.name));
   const affected = named.filter((client) => typed.length === 0 || typed.includes(client));

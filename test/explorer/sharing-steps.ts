@@ -1,5 +1,6 @@
 /** Generates the clusters and the deployments of projects that share a tag, a network and a domain. */
 import type { SimRandom } from '../sim/sim-random.ts';
+import { commandEffectMs } from './neighbors.ts';
 import { composePath, projectNames, type Feature, type Project } from './projects.ts';
 import type { Extra, Setup } from './setup.ts';
 import type { State } from './state.ts';
@@ -30,6 +31,21 @@ export function sharingSetup(seed: number, random: SimRandom, isSimulated: boole
     extras: ['sharing', ...(isSimulated ? simulated[seed % simulated.length]! : [])],
     projects,
   };
+}
+
+/** Raises the feature level, and confirms the isolation of one project. */
+export function raiseLevel(_: State, { name }: Project): readonly Step[] {
+  const command = (line: string): Step => ({
+    kind: 'command',
+    host: 'any',
+    line,
+    isBackground: false,
+  });
+  return [
+    command('env set level 10 --yes'),
+    { kind: 'wait', seconds: commandEffectMs / 1_000 },
+    command(`project isolate ${name} --yes`),
+  ];
 }
 
 /** Rebuilds the shared tag, in the registry or on one host, and deploys one project. */

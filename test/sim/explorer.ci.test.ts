@@ -24,6 +24,7 @@ const seeds = [
   ...range(1, testSize({ quick: 10, full: 500 })),
   ...range(10_000, testSize({ quick: 3, full: 40 })),
   ...range(20_200, testSize({ quick: 1, full: 40 })),
+  ...range(70_000, testSize({ quick: 2, full: 40 })),
 ];
 
 async function expectToPass(job: Job): Promise<void> {

@@ -149,15 +149,16 @@ export class RealCluster implements Cluster {
   }
 
   async containers(name: string): Promise<readonly ContainerState[]> {
-    const format = `{{.Id}} {{index .Config.Labels "${label.service}"}} {{.Image}} {{.State.Running}} {{.State.StartedAt}}`;
+    const format = `{{.Id}} {{.Name}} {{index .Config.Labels "${label.service}"}} {{.Image}} {{.State.Running}} {{.State.StartedAt}}`;
     // The inspection fails for a container that was removed meanwhile, but still prints the others.
     const { stdout } = await this.shell(
       name,
       `docker ps -aq --filter label=${label.service} | xargs -r docker inspect --format '${format}'`,
     );
-    return [...stdout.matchAll(/^(\S+) (\S+) (\S+) (\S+) (\S+)$/gm)].map(
-      ([, id = '', service = '', imageId = '', running, startedAt = '']) => ({
+    return [...stdout.matchAll(/^(\S+) (\S+) (\S+) (\S+) (\S+) (\S+)$/gm)].map(
+      ([, id = '', name = '', service = '', imageId = '', running, startedAt = '']) => ({
         id,
+        name,
         service,
         imageId,
         isRunning: running === 'true',

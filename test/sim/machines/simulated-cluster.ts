@@ -209,8 +209,9 @@ export class SimulatedCluster implements Cluster {
 
   async containers(host: string): Promise<readonly ContainerState[]> {
     return [...this.#machine(host).engine.containers.values()].map(
-      ({ id, options, imageId, process, startedMs }) => ({
+      ({ id, name, options, imageId, process, startedMs }) => ({
         id,
+        name,
         service: options.Labels?.[label.service] ?? '',
         imageId,
         isRunning: process !== null,

@@ -3,6 +3,7 @@ import type { Belongings } from '../../explorer/belongings.ts';
 import { commandEffectMs, faultEffectMs, Neighbors } from '../../explorer/neighbors.ts';
 
 const first: Belongings = {
+  isDeploying: false,
   containers: ['blog-db a on h1'],
   hosts: ['h1'],
   images: ['one'],
@@ -126,6 +127,13 @@ describe('the Neighbors check', () => {
     await watch.wait(faultEffectMs);
     await watch.run(deployShop, moved);
     await expect(watch.run(deployShop, { containers: [] })).rejects.toThrow('- container');
+  });
+
+  test('blames a command for a deployment that it starts, but not for one in progress', async () => {
+    const watch = new Watch();
+    await watch.wait(0, { isDeploying: true });
+    await watch.run(deployShop, { ...recreated, images: ['two'], isDeploying: false });
+    await expect(watch.run(deployShop, { ...first, isDeploying: true })).rejects.toThrow('+ image');
   });
 
   test('blames no command for a change long after it', async () => {
