@@ -25,7 +25,7 @@ export function plannedSites(
     ({ to }) => to.name,
   );
   return [...new Set([...was.keys(), ...is.keys()])].toSorted(compareText).flatMap((name) => {
-    const line = lineOf(was.get(name), is.get(name), settings);
+    const line = lineOf(was.get(name), is.get(name), after, settings);
     if (line === null) return [];
     const loss = taken
       .get(name)
@@ -57,9 +57,16 @@ export function hasManagedRecords(one: ResolvedSite, { siteSettings }: PluginSet
 function lineOf(
   was: ServedSite | undefined,
   is: ServedSite | undefined,
+  after: PlanInputs,
   settings: PluginSettings,
 ): Omit<PlannedService, 'name'> | null {
-  if (is === undefined) return { what: 'is removed', how: 'its service keeps running' };
+  if (is === undefined) {
+    const isKept = after.services.some(({ name }) => name === was?.site.service);
+    return {
+      what: 'is removed',
+      how: isKept ? 'its service keeps running' : 'it stops responding',
+    };
+  }
   if (was === undefined)
     return {
       what: `${targetOf(is)}, through ${formatHosts(is.hosts)}`,

@@ -80,6 +80,10 @@ test('lists a site in the plan when it is added, changed, moved or removed, but 
   expect(lines(await apply('', { prune: true }))).toEqual([
     'site a.test: is removed | its service keeps running',
   ]);
+  await apply('a.test: { service: shop, tls: off }');
+  expect(lines(await apply('', { prune: true }, ''))).toEqual([
+    'site a.test: is removed | it stops responding',
+  ]);
 });
 
 test('marks the plan as stale when a site is added without planning', async () => {
