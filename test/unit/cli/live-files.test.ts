@@ -39,7 +39,8 @@ function checkOut(owner: number, mode: number, rows = 'rows'): void {
 async function apply() {
   const before = applied;
   const services = Object.entries(before.services ?? {}).map(
-    ([name, fields]) => [name, { ...fields, source: 'shop' }] as const,
+    ([name, fields]) =>
+      [name, { ...fields, source: 'shop', dependsOn: [], env: {}, command: [] }] as const,
   );
   const node = { env: 'e', envView: () => ({ services: new Map(services) }) };
   const context = { node, blobs: { path: at } };

@@ -26,6 +26,7 @@ test('the CLI starts without loading the Compose reader, schemas or networking c
     'crdt/listed.ts',
     'crdt/older-reasons.ts',
     'crdt/placement-reasons.ts',
+    'crdt/projects/user-names.ts',
     'crdt/reason.ts',
     'crdt/text.ts',
   ]);

@@ -99,6 +99,7 @@ describe('a production host with --env staging', () => {
         'host sole-copies',
         'host load',
         'audit ls',
+        'project preview-isolation',
         'network routes',
         'task report',
         'project adoptable',

@@ -69,6 +69,7 @@ const internal = new Set([
   'project/log-build',
   'project/log-part',
   'project/reserve-host',
+  'project/preview-isolation',
   'project/ground',
   'project/host-dirs',
   'repository/add-key',

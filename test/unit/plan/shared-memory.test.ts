@@ -4,7 +4,12 @@ import { fieldTitles } from '../../../crdt/kinds/object.ts';
 import { sharedMemoryWarnings } from '../../../daemon/plan/explain/container-warnings.ts';
 
 const service = (shmSize: number, memoryBytes?: number): Service =>
-  ({ name: 'db', shmSize, resources: memoryBytes === undefined ? {} : { memoryBytes } }) as Service;
+  ({
+    name: 'db',
+    source: 'db.yaml',
+    shmSize,
+    resources: memoryBytes === undefined ? {} : { memoryBytes },
+  }) as Service;
 
 test('warns once, with both sizes, if shared memory exceeds the memory limit', () => {
   const small = { services: [service(256 << 20, 64 << 20)] };
