@@ -75,6 +75,7 @@ test('commands name the users of a project, and what happens to them', { timeout
     [`${apply('crm/broken')} --rehearse`, 'fails', /in its rehearsal.*cannot reach project shop/],
     ['h1: down shop --dry-run', 'ok', losesAccess],
     ['h1: down shop', 'fails', losesAccess],
+    'h1: project stop shop --wait',
     ['h1: down shop --yes', 'ok', losesAccess],
   ]),
 );

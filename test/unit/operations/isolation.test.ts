@@ -30,7 +30,7 @@ function cluster(level: number) {
     ]);
     const storage = isProject ? { [source]: { role: 'web', path: `/srv/trellis/${source}` } } : {};
     const file = { apiVersion: 'trellis/v1', storage, services: Object.fromEntries(all) };
-    return run('desired/apply', { text: JSON.stringify(file), source });
+    return run('desired/apply', { text: JSON.stringify(file), source, prune: true });
   };
   const inputs = () => node.committedPlan()!.inputs;
   const routesOn = (host: string) => {
@@ -83,6 +83,19 @@ test('a service is reachable from its networks and from dependents outside its p
   await apply('tools.yaml', services, false);
   expect(callers('shop-db')).toEqual(['backup', 'crm-app', 'report', 'shop-db', 'shop-web']);
   expect(callers('plain')).toBeUndefined();
+});
+
+test('removing a service names only the users that share one of its networks', async () => {
+  const { apply } = cluster(10);
+  const shop = (removed?: string) => {
+    const services = Object.entries({ 'shop-db': db, 'shop-web': on('shop.front') });
+    return apply('shop', Object.fromEntries(services.filter(([name]) => name !== removed)));
+  };
+  await shop();
+  await apply('crm', { 'crm-app': on('shop.default') });
+  const warningsWithout = async (name: string) => JSON.stringify((await shop(name)).plan);
+  expect(await warningsWithout('shop-web')).not.toContain('crm-app');
+  expect(await warningsWithout('shop-db')).toContain('can no longer reach shop-db');
 });
 
 test("a service in another one's network namespace has its callers, and one in the host's network is open", async () => {
