@@ -106,6 +106,15 @@ test('joins the network of a project whose name has an underscore, and names a s
   expect(node.envView().services.get('blog-app')?.networks).toHaveProperty(['my-shop.back']);
 });
 
+test('warns once about an external network that no project has', async () => {
+  const joining = (name: string) =>
+    apply('blog', `networks: [${name}]`, `networks: { ${name}: { external: true } }`);
+  expect((await apply('shop', 'init: true')).text).not.toContain('no other project');
+  expect(await joining('shop_defualt')).toEqual(saying(0, 'on the network shop_defualt of blog'));
+  expect((await joining('shop_defualt')).text).not.toContain('no other project');
+  expect((await joining('shop_default')).text).not.toContain('no other project');
+});
+
 test("names a hostname that is also another project's name, whichever is applied first", async () => {
   const collision = '`hostname: app` in project blog is also a name in project';
   await apply('shop', 'hostname: store');
