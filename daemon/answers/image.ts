@@ -30,6 +30,8 @@ export interface ListedImage extends ImageRow {
 export interface ImagesRemovedAnswer extends EditAnswer {
   /** The images that were removed or, with `dryRun`, would be removed. */
   readonly removed: readonly string[];
+  /** The removed images of which a version that is in use remains. */
+  readonly partly?: readonly string[];
 }
 
 export interface VolumeRow {

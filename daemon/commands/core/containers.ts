@@ -266,8 +266,12 @@ export const containerCommands = section('services', {
     flags: [booleanFlag('unused', 'Remove all unused images'), ...editFlags],
     examples: ['trellis image rm demo/site:7.0', 'trellis image rm --unused --dry-run'],
     answer: typed<ImagesRemovedAnswer>(),
-    view: ({ removed }) =>
-      removed.map((image) => `removed ${image}`).join('\n') || 'no unused images',
+    view: ({ removed, partly = [] }) =>
+      removed
+        .map(
+          (image) => `removed ${partly.includes(image) ? 'the unused versions of ' : ''}${image}`,
+        )
+        .join('\n') || 'no unused images',
   }),
   'image find': command({
     summary: 'Check which images are available on this host, in the cluster or in a registry',

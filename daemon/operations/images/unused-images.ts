@@ -53,12 +53,14 @@ export const imageRemoveOperation: Operation = handle(
       ? [...images.keys()].filter((key) => !users.has(key))
       : given.images.flatMap(keysOf);
     const removed = [...new Set(keys.map((key) => parseImageKey(key).reference))];
-    for (const name of removed.filter((one) => keysOf(one).some((key) => users.has(key))))
-      context.progress(`keeping the versions of ${name} that are in use`);
-    const actions = removed.map((image) => `remove image ${image}`);
+    const partly = removed.filter((one) => keysOf(one).some((key) => users.has(key)));
+    const actions = removed.map(
+      (image) => `remove ${partly.includes(image) ? 'the unused versions of ' : ''}image ${image}`,
+    );
     const message = removed.length === 1 ? actions.join('') : `remove ${removed.length} images`;
     const edit = { message, puts: removalPuts(node, keys) };
-    return { ...(await editAndPlan(context, { ...given, actions, noPlan: true }, edit)), removed };
+    const answer = await editAndPlan(context, { ...given, actions, noPlan: true }, edit);
+    return { ...answer, removed, ...(partly.length > 0 && { partly }) };
   },
 );
 

@@ -194,7 +194,7 @@ describe.each([9, 10])('with projects that were deployed at level %i', (level) =
     await push(4);
     expect((await chain.refused('image/rm', { images: [tag] })).message).toContain('is needed by');
     expect(await listed()).toEqual(['1: a', '3: b', '4: ']);
-    await call('image/rm', { unused: true });
+    expect(await call('image/rm', { unused: true })).toMatchObject({ partly: [tag] });
     expect(await listed()).toEqual(['1: a', '3: b']);
     expectUntouched();
   });
