@@ -3,6 +3,7 @@
  * scenario starts and ends with the primary on h1 and an in-sync standby on h2.
  */
 import { expect } from 'vitest';
+import { hostAddress } from '../../bootstrap/local-cluster/lan-switch.ts';
 import type { StatusAnswer } from '../../daemon/answers/overview.ts';
 import type { ServiceRow } from '../../daemon/answers/service.ts';
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
@@ -10,17 +11,18 @@ import { eventually } from '../await.ts';
 import type { CliResult, TestCluster } from './cluster.ts';
 import { dataDir, databaseImage, insertLoop, rowsIn, type InsertLoop } from './database.ts';
 
+const [h1, h2, h3] = [0, 1, 2];
+/** h3 need not have the project's role, so the port names its address. */
+const server = { name: hostAddress(h3), port: 15432 };
 const composeFile = `name: shop
 services:
   database:
     image: demo/database:1
-    ports: ['15432:5432']
+    ports: ['${server.name}:${server.port}:5432']
     volumes: ['data:${dataDir}']
 volumes: { data: }
 `;
-const server = { name: '127.0.0.1', port: 15432 };
 const patiently = { withinMs: 120_000, everyMs: 200 };
-const [h1, h2, h3] = [0, 1, 2];
 
 export class DatabaseCluster {
   readonly cluster: TestCluster;

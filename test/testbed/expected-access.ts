@@ -88,7 +88,7 @@ export const limitedCommands = `
   cluster/live project/show project/variables project/set-variables repository/ls site/show totp/status volume/ls
   project/deployments project/deployment-log project/confirm-deployment project/log-build project/finish-deployment
   storage/copy project/rollback project/versions operator/passwd plan/show project/grants project/owners project/ground project/ls project/restart
-  project/start project/stop secret/import secret/ls secret/put secret/renew secret/rm secret/rollback service/exec
+  project/isolate project/start project/stop secret/import secret/ls secret/put secret/renew secret/rm secret/rollback service/exec
   service/load service/logs service/ls service/progress service/ps service/restart service/rm service/rollback service/scale
   service/show service/start service/stop service/update site/add site/hash-password site/ls site/rm storage/discard
   storage/ls storage/restore storage/rollback storage/snapshot storage/snapshots totp/disable totp/enable totp/prepare`
