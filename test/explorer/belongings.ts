@@ -83,7 +83,8 @@ async function readEnvironment(run: Run, env: string): Promise<Environment> {
   ]);
   return {
     hosts,
-    containers: containers.flat(),
+    // The containers of a fork have the project's service names, and end when the fork expires.
+    containers: containers.flat().filter(({ name }) => !/^\/?trellis-fork/.test(name)),
     sites: file?.sites ?? {},
     secrets: secrets ?? [],
     projects: projects ?? [],
