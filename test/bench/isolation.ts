@@ -17,8 +17,8 @@ const wrk = 'wrk -t1 -c16 -d1s';
 
 /** `shop-web` is the service's address, which clients on other hosts use too. */
 const paths: Readonly<Record<string, (options: string) => string>> = {
-  'by its name in the file': (options) => `${inClient} ${wrk} ${options} http://web/`,
-  'by its service address': (options) => `${inClient} ${wrk} ${options} http://shop-web/`,
+  'by its name in the file': (options) => `${inClient} ${wrk} ${options} http://web:80/`,
+  'by its service address': (options) => `${inClient} ${wrk} ${options} http://shop-web:80/`,
   'through its site': (options) => `${wrk} ${options} -H 'Host: shop.test' http://127.0.0.1/`,
 };
 const connections = { 'keep-alive': '', 'new connections': "-H 'Connection: close'" };
@@ -52,7 +52,16 @@ async function deployProjects(cluster: BundleCluster): Promise<void> {
   };
   for (let number = 1; number <= otherProjects; number++) await deploy(`other${number}`, { web });
   await deploy('shop', { web, client: { image: 'demo/wrk:1', restart: 'always' } });
-  await cluster.json(0, ['site', 'add', 'shop.test', '--service', 'shop-web', '--tls', 'off']);
+  await cluster.json(0, [
+    'site',
+    'add',
+    'shop.test',
+    '--service',
+    'shop-web',
+    '--tls',
+    'off',
+    '--yes',
+  ]);
   await eventually(() => host.mustExec("curl -fsS -H 'Host: shop.test' http://127.0.0.1/"), {
     withinMs: 30_000,
   });
