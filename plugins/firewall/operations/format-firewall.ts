@@ -43,7 +43,7 @@ export function formatCounters(row: FirewallRow): string {
 export function formatBlocked({ from, to, tries }: RefusedRow): string {
   return tries === undefined
     ? `${from} has connected to ${to} and would be blocked`
-    : `${from} was blocked from reaching ${to} ${tries === 1 ? 'once' : `${tries} times`}: it shares no network with that service, and declares no dependency on it`;
+    : `${from} was blocked from reaching ${to} ${tries === 1 ? 'once' : `${tries} times`}: to allow that, put both on one network, or in a desired-state file add \`dependsOn\``;
 }
 
 export function formatOtherFirewall(chain: string): string {
