@@ -1,6 +1,7 @@
 /**
  * Compares the requests within a project and through its site with the last release, which does not isolate projects. Each
- * release has one host with ten other projects, and wrk measures the two alternately.
+ * release has one host with ten other projects, and both are measured at once on one core, so that they get equal
+ * shares of it and suffer the same noise.
  */
 import { eventually } from '../await.ts';
 import { makeImage } from '../testbed/image.ts';
@@ -13,7 +14,7 @@ import { lastRelease } from './storage-releases.ts';
 const otherProjects = 10;
 const percentMin = 95;
 const inClient = 'docker exec $(docker ps -qf label=trellis.service=shop-client)';
-const wrk = 'wrk -t1 -c16 -d1s';
+const wrk = 'taskset 1 wrk -t1 -c16 -d3s';
 
 /** `shop-web` is the service's address, which clients on other hosts use too. */
 const paths: Readonly<Record<string, (options: string) => string>> = {
@@ -65,6 +66,7 @@ async function deployProjects(cluster: BundleCluster): Promise<void> {
   await eventually(() => host.mustExec("curl -fsS -H 'Host: shop.test' http://127.0.0.1/"), {
     withinMs: 30_000,
   });
+  await host.mustExec("pgrep -x 'site-server|haproxy' | xargs -n 1 taskset -ap 1");
 }
 
 async function compare(
@@ -76,11 +78,11 @@ async function compare(
   for (const [path, commandOf] of Object.entries(paths))
     for (const [kind, options] of Object.entries(connections)) {
       const percents: number[] = [];
-      for (let round = 0; round < context.pick(15, 5); round++) {
-        const rates = new Map<BundleCluster, number>();
-        for (const cluster of round % 2 === 0 ? [ours, last] : [last, ours])
-          rates.set(cluster, await requestsPerSecond(cluster, commandOf(options)));
-        percents.push((100 * rates.get(ours)!) / rates.get(last)!);
+      for (let round = 0; round < context.pick(7, 3); round++) {
+        const [now, before] = await Promise.all(
+          [ours, last].map((cluster) => requestsPerSecond(cluster, commandOf(options))),
+        );
+        percents.push((100 * now!) / before!);
       }
       const figure = figureOf(percents);
       results.push({ figure, text: `${path}, ${kind}: ${formatRange(figure)} %` });
@@ -92,7 +94,7 @@ async function compare(
 }
 
 async function requestsPerSecond({ bed }: BundleCluster, command: string): Promise<number> {
-  // Closed connections would otherwise fill the table, and slow down whichever run comes later.
+  // Closed connections would otherwise fill the table.
   const output = await bed.host(0).mustExec(`conntrack -F 2>/dev/null; ${command}`);
   const rate = Number(/Requests\/sec:\s+([\d.]+)/.exec(output)?.[1]);
   if (!(rate > 0) || output.includes('Non-2xx')) throw new Error(`wrk failed: ${output}`);
