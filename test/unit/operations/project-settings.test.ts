@@ -260,7 +260,7 @@ test.each([
   { record: ['shop-web A ./web.env'], flags: '--keep-secrets', kept: { A: '1' } },
   { record: null, flags: '--keep-secrets --project shop --confine DIR', kept: {} },
   { record: [], flags: '', kept: {} },
-])('takes back what an optional env_file has leaked, and says so: %j', async (one) => {
+])('removes the values that an optional env_file leaked, and says so: %j', async (one) => {
   await deployLeaked(one.record);
   compose(optional('web.env'));
   expect(await apply(one.flags.replace('DIR', dir))).toContain(

@@ -112,7 +112,7 @@ describe('a domain that was added with `site add`', () => {
     expect(routes(chain)).toEqual(['a.test blog-web']);
   });
 
-  test('is not taken back by undoing the move', async () => {
+  test('stays with its new owner when the move is undone', async () => {
     const chain = await withTwoProjects();
     const { hash } = await chain.call<SiteAddAnswer>('site/add', {
       site: 'a.test',
